@@ -113,12 +113,19 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
     let mut text = TextReader::new(file, layout.encoding);
     text.is_western = layout.is_western;
     let guessed = std::rc::Rc::clone(&text.guessed);
+    let has_replaced = std::rc::Rc::clone(&text.has_replaced);
     let table = match self::head(&mut text) {
         Ok(head) => read_text(&head, Cursor::new(head.clone()).chain(text), layout),
         Err(_) if foreign::is_binary(&head) => Err(foreign::binary()),
         Err(error) => Err(error),
     };
-    Ok(table?.with_last_note(move || Some(Row::of_note(0, guessed.take()?.note()))))
+    let table = table?.with_last_note(move || Some(Row::of_note(0, guessed.take()?.note())));
+    let replaced = "it has cut or invalid characters of UTF-16, which are read as U+FFFD";
+    Ok(table.with_last_note(move || {
+        has_replaced
+            .take()
+            .then(|| Row::of_note(0, replaced.to_owned()))
+    }))
 }
 
 /// Reads the table in a text that begins with `head`.

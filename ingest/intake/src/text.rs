@@ -26,6 +26,8 @@ pub struct TextReader<R> {
     pub(crate) is_western: bool,
     /// Gets the encoding when it is guessed.
     pub(crate) guessed: Rc<Cell<Option<EncodingGuess>>>,
+    /// Is set when an invalid character of UTF-16 is replaced.
+    pub(crate) has_replaced: Rc<Cell<bool>>,
     /// Bytes read but not yet decoded, such as an incomplete character.
     raw: Vec<u8>,
     /// Decoded bytes not yet returned to the caller.
@@ -52,6 +54,7 @@ impl<R: Read> TextReader<R> {
             legacy,
             is_western: false,
             guessed: Rc::default(),
+            has_replaced: Rc::default(),
             raw: Vec::new(),
             decoded: io::Cursor::default(),
             is_over: false,
@@ -75,7 +78,9 @@ impl<R: Read> TextReader<R> {
         }
         let raw = std::mem::take(&mut self.raw);
         let text = match &mut self.encoding {
-            TextEncoding::Other(decoder) => decode(decoder, &raw, self.is_over),
+            TextEncoding::Other(decoder) => {
+                decode(decoder, &raw, self.is_over, &self.has_replaced)?
+            }
             TextEncoding::Unknown | TextEncoding::Ascii | TextEncoding::Utf8 => self.plain(raw)?,
         };
         self.decoded = io::Cursor::new(text);
@@ -127,7 +132,7 @@ impl<R: Read> TextReader<R> {
                 .legacy
                 .map_or_else(|| self.guess(&mut raw, valid), Ok)?;
             let mut decoder = legacy.0.new_decoder_without_bom_handling();
-            let text = decode(&mut decoder, &raw, self.is_over);
+            let text = decode(&mut decoder, &raw, self.is_over, &self.has_replaced)?;
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
         }
@@ -167,11 +172,7 @@ fn is_mostly_utf_8(raw: &[u8]) -> bool {
 
 /// The error for the first invalid byte of `raw`, with the text before it in its line.
 fn damaged_utf_8(raw: &[u8], may_be_legacy: bool) -> io::Error {
-    const SHOWN_BYTES_MAX: usize = 60;
-    let valid = raw.utf8_chunks().next().map_or("", |it| it.valid());
-    let line = valid.rsplit('\n').next().unwrap_or_default();
-    let (_, shown) =
-        line.split_at(line.floor_char_boundary(line.len().saturating_sub(SHOWN_BYTES_MAX)));
+    let shown = end_of_line(raw.utf8_chunks().next().map_or("", |it| it.valid()));
     let advice = match may_be_legacy && !is_mostly_utf_8(raw) {
         true => ", or name its encoding with --encoding",
         false => "",
@@ -179,6 +180,14 @@ fn damaged_utf_8(raw: &[u8], may_be_legacy: bool) -> io::Error {
     let what =
         format!("it is UTF-8 in part, but has an invalid byte after {shown:?}: correct it{advice}");
     io::Error::new(io::ErrorKind::InvalidData, what)
+}
+
+/// The end of the last line of a text, for a message.
+fn end_of_line(text: &str) -> &str {
+    const SHOWN_BYTES_MAX: usize = 60;
+    let line = text.rsplit('\n').next().unwrap_or_default();
+    let start = line.floor_char_boundary(line.len().saturating_sub(SHOWN_BYTES_MAX));
+    line.split_at(start).1
 }
 
 /// Decodes a line of Windows-1252 bytes to a string.
@@ -204,14 +213,37 @@ fn declared(head: &[u8]) -> Option<LegacyEncoding> {
     label.parse().ok()
 }
 
-fn decode(decoder: &mut Decoder, raw: &[u8], is_over: bool) -> Vec<u8> {
+/// Decodes a chunk. An invalid character is an error, except in UTF-16: programs that cut texts at
+/// a length write half characters into files that are otherwise in order.
+fn decode(
+    decoder: &mut Decoder,
+    raw: &[u8],
+    is_over: bool,
+    has_replaced: &Cell<bool>,
+) -> io::Result<Vec<u8>> {
     let length = decoder
         .max_utf8_buffer_length(raw.len())
         .unwrap_or(raw.len() * 3);
     let mut text = String::with_capacity(length);
-    // The result can be ignored: the buffer is large enough, and every character exists in Unicode.
-    let (_result, _read, _has_errors) = decoder.decode_to_string(raw, &mut text, is_over);
-    text.into_bytes()
+    // The result can be ignored: the buffer is large enough.
+    let (_result, _read, has_errors) = decoder.decode_to_string(raw, &mut text, is_over);
+    let encoding = decoder.encoding();
+    if has_errors && [UTF_16LE, UTF_16BE].contains(&encoding) {
+        has_replaced.set(true);
+    } else if has_errors {
+        let valid = text.split(char::REPLACEMENT_CHARACTER).next();
+        let place = match raw.is_empty() {
+            true => "at its end".to_owned(),
+            false => format!("after {:?}", end_of_line(valid.unwrap_or_default())),
+        };
+        let what = format!(
+            "it is read as {}, but has a cut or invalid character {place}: correct it, or name \
+             another encoding with --encoding",
+            encoding.name()
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, what));
+    }
+    Ok(text.into_bytes())
 }
 
 impl<R: Read> Read for TextReader<R> {
@@ -242,4 +274,28 @@ fn one_damaged_character_does_not_make_a_text_legacy() {
         error.to_string().ends_with("after \"Gen\": correct it"),
         "{error}"
     );
+}
+
+#[test]
+fn a_damaged_character_of_a_legacy_encoding_is_an_error() {
+    for label in ["shift_jis", "gbk"] {
+        let legacy: LegacyEncoding = label.parse().unwrap();
+        let (whole, ..) = legacy.0.encode("id,name\n1,北京");
+        let cut = whole.split_last().unwrap().1;
+        for (text, place) in [
+            (cut.to_vec(), "at its end"),
+            ([cut, b"\n"].concat(), "after \"1,北\""),
+        ] {
+            let error = io::read_to_string(TextReader::new(&*text, Some(legacy))).unwrap_err();
+            assert!(error.to_string().contains(place), "{error}");
+        }
+    }
+}
+
+#[test]
+fn a_damaged_character_of_utf_16_is_reported() {
+    let units = "\u{feff}id,name\n1,a".encode_utf16().chain([0xd800, 10]);
+    let file = io::Cursor::new(Vec::from_iter(units.flat_map(u16::to_le_bytes)));
+    let table = crate::read(file, &crate::TableLayout::default()).unwrap();
+    assert!(table.left_out.concat().contains("U+FFFD"));
 }
