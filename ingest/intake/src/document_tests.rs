@@ -344,3 +344,27 @@ fn an_element_fills_the_same_columns_whether_it_repeats_or_not() {
     let expected = json!([{"by": "A"}, {"by": ["B", "C"], "by.role": [null, "ed"]}]);
     assert_eq!(rows(file), expected);
 }
+
+#[test]
+fn a_mapping_whose_names_were_read_as_windows_1252_still_finds_its_columns() {
+    for (encoding, text) in [
+        (
+            encoding_rs::WINDOWS_1251,
+            "товар,id\nЛопата,1\nГрабли,2\nВедро,3\n",
+        ),
+        (
+            encoding_rs::SHIFT_JIS,
+            "店名,id\n青空商店,1\n若葉工業,2\n白雪食品,3\n",
+        ),
+    ] {
+        let file = encoding.encode(text).0.into_owned();
+        for header in [text, &crate::from_windows_1252(&file)] {
+            let name = header.split(',').next().unwrap();
+            let layout = TableLayout {
+                named: vec![name.to_owned()],
+                ..TableLayout::default()
+            };
+            assert_eq!(&*read(file.clone(), &layout).unwrap().columns[0], name);
+        }
+    }
+}

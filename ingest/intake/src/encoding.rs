@@ -56,6 +56,17 @@ impl EncodingGuess {
     }
 }
 
+/// Whether `head`, read as Windows-1252, has one of the column `names` that are not ASCII. Whoever
+/// named the column has then read the file in that encoding.
+pub(crate) fn has_western_name(head: &[u8], names: &[String]) -> bool {
+    let head = crate::from_windows_1252(head);
+    names.iter().filter(|name| !name.is_ascii()).any(|name| {
+        // A name may be joined from several lines, with other spaces and a number.
+        let mut words = name.split([' ', '(', ')']).filter(|word| !word.is_ascii());
+        words.all(|word| head.contains(word))
+    })
+}
+
 /// Whether most bytes beyond ASCII are in words that mostly consist of such bytes.
 fn is_in_another_script(sample: &[u8]) -> bool {
     let beyond_ascii = |bytes: &[u8]| bytes.iter().filter(|it| !it.is_ascii()).count();

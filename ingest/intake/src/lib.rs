@@ -111,7 +111,7 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
     }
     foreign::refuse_by_signature(&head)?;
     let mut text = TextReader::new(file, layout.encoding);
-    text.is_western = layout.is_western;
+    text.is_western = layout.is_western || encoding::has_western_name(&head, &layout.named);
     let guessed = std::rc::Rc::clone(&text.guessed);
     let has_replaced = std::rc::Rc::clone(&text.has_replaced);
     let table = match self::head(&mut text) {
