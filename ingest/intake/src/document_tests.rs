@@ -368,3 +368,12 @@ fn a_mapping_whose_names_were_read_as_windows_1252_still_finds_its_columns() {
         }
     }
 }
+
+#[test]
+fn a_cell_of_a_page_spans_rows_at_most_to_the_end_of_their_group() {
+    let page = "<table><thead><tr><th>land<th>name<tbody><tr><td rowspan=0>DE<td>a<tr><td>b\
+        <tbody><tr><td rowspan=9>FR<td>c</tbody><tr><td>IT<td>d</table>";
+    let expected = json!([{"land": "DE", "name": "a"}, {"land": "DE", "name": "b"},
+        {"land": "FR", "name": "c"}, {"land": "IT", "name": "d"}]);
+    assert_eq!(rows(page), expected);
+}

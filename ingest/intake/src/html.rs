@@ -5,8 +5,8 @@ use crate::{ReadBudget, delimited, whole_text};
 use html5gum::{StartTag, State, Token, Tokenizer};
 use std::io::{Cursor, Read};
 
-/// Maximum columns or rows that a cell spans, as in browsers.
-const SPAN_MAX: usize = 1000;
+/// Maximum columns that a cell spans, as in browsers.
+const COLUMN_SPAN_MAX: usize = 1000;
 /// Stands on both sides of text that is struck out, as in Markdown. An old and a new price would
 /// otherwise be read as one number.
 const STRUCK_OUT: &str = "~~";
@@ -104,8 +104,14 @@ impl HtmlTable {
             b"td" | b"th" => {
                 self.close_cell(budget)?;
                 self.rows.extend(self.rows.is_empty().then(Vec::new));
-                self.cell = Some((String::new(), span(tag, "colspan"), span(tag, "rowspan")));
+                let columns = span(tag, "colspan").clamp(1, COLUMN_SPAN_MAX);
+                let rows = match span(tag, "rowspan") {
+                    0 => usize::MAX, // to the end of the row group
+                    rows => rows,
+                };
+                self.cell = Some((String::new(), columns, rows));
             }
+            b"thead" | b"tbody" | b"tfoot" => self.close_group(budget)?,
             b"span" | b"div" if self.hidden > 0 || is_hidden(tag) => self.hidden += 1,
             b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
             b"sup" => self.add_text("^"), // 10³ is not 103
@@ -172,6 +178,12 @@ impl HtmlTable {
         self.close_cell(budget)?;
         self.fill_spanned(true, budget)
     }
+
+    fn close_group(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
+        self.close_row(budget)?;
+        self.spanning.clear();
+        Ok(())
+    }
 }
 
 /// All tables of a page, in the order in which they end.
@@ -200,6 +212,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                     closed.extend(open.pop());
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
+                b"thead" | b"tbody" | b"tfoot" => table.close_group(&mut budget)?,
                 b"span" | b"div" if table.hidden > 0 => table.hidden -= 1,
                 b"p" | b"div" | b"li" => table.add_text(" "),
                 b"del" | b"s" | b"strike" => table.add_text(STRUCK_OUT),
@@ -234,5 +247,5 @@ fn is_hidden(tag: &StartTag<()>) -> bool {
 fn span(tag: &StartTag<()>, name: &str) -> usize {
     let value = tag.attributes.get(name.as_bytes());
     let number = value.and_then(|it| str::from_utf8(it).ok()?.trim().parse().ok());
-    number.unwrap_or(1).clamp(1, SPAN_MAX)
+    number.unwrap_or(1)
 }
