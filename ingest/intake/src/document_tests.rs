@@ -377,3 +377,11 @@ fn a_cell_of_a_page_spans_rows_at_most_to_the_end_of_their_group() {
         {"land": "FR", "name": "c"}, {"land": "IT", "name": "d"}]);
     assert_eq!(rows(page), expected);
 }
+
+#[test]
+fn a_table_within_a_cell_is_part_of_its_text() {
+    let page = "<table><tr><th>name<th>size<tr><td>a<td><table><tr><td><td>5</table>\
+        <tr><td>b<td>6<table><tr><td colspan=2>100<td>200</table></table>";
+    let expected = json!([{"name": "a", "size": "5"}, {"name": "b", "size": "6; 100; 200"}]);
+    assert_eq!(rows(page), expected);
+}

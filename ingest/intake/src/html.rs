@@ -10,6 +10,8 @@ const COLUMN_SPAN_MAX: usize = 1000;
 /// Stands on both sides of text that is struck out, as in Markdown. An old and a new price would
 /// otherwise be read as one number.
 const STRUCK_OUT: &str = "~~";
+/// Separates the cells of a table within a cell. With a space, 1 and 200 would be read as 1200.
+const INNER_CELL_SEPARATOR: &str = "; ";
 
 /// Removes the marks of struck-out text, unless they separate it from other text.
 fn without_idle_marks(text: String) -> String {
@@ -85,6 +87,8 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
 #[derive(Debug, Default)]
 struct HtmlTable {
     rows: Vec<Vec<String>>,
+    /// The texts of the filled cells, each once, if the table lies within another.
+    inner_texts: Option<Vec<String>>,
     /// The open cell: its text, and how many columns and rows it spans.
     cell: Option<(String, usize, usize)>,
     /// For each column, the text of a `rowspan` cell above and the number of rows it still covers.
@@ -127,6 +131,19 @@ impl HtmlTable {
         }
     }
 
+    /// Adds the cells of a table that lies within the open cell.
+    fn add_table(&mut self, texts: &[String]) {
+        let is_filled = self
+            .cell
+            .as_ref()
+            .is_some_and(|(text, ..)| !text.trim_end().is_empty());
+        if is_filled && !texts.is_empty() {
+            self.add_text(INNER_CELL_SEPARATOR);
+        }
+        self.add_text(&texts.join(INNER_CELL_SEPARATOR));
+        self.add_text(" ");
+    }
+
     fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
         self.hidden = 0;
         let Some((text, columns, rows)) = self.cell.take() else {
@@ -137,6 +154,10 @@ impl HtmlTable {
         self.fill_spanned(false, budget)?;
         // The text is copied twice more on its way to the rows.
         budget.spend(columns * 3 * (ReadBudget::VALUE_BYTES + text.len()))?;
+        if let Some(texts) = self.inner_texts.as_mut().filter(|_| !text.is_empty()) {
+            budget.spend(ReadBudget::VALUE_BYTES + text.len())?;
+            texts.push(text.clone());
+        }
         if let Some(row) = self.rows.last_mut() {
             let start = row.len();
             row.resize(start + columns, text.clone());
@@ -203,13 +224,21 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
             }
             (Token::StartTag(tag), _) if tag.name.as_slice() == b"table" => {
                 budget.spend(ReadBudget::OBJECT_BYTES)?;
-                open.push(HtmlTable::default());
+                let inner_texts = open.last().map(|_| Vec::new());
+                open.push(HtmlTable {
+                    inner_texts,
+                    ..HtmlTable::default()
+                });
             }
             (Token::StartTag(tag), Some(table)) => table.open(&tag, &mut budget)?,
             (Token::EndTag(tag), Some(table)) => match tag.name.as_slice() {
                 b"table" => {
                     table.close_row(&mut budget)?;
+                    let texts = table.inner_texts.take();
                     closed.extend(open.pop());
+                    if let Some((outer, texts)) = open.last_mut().zip(texts) {
+                        outer.add_table(&texts);
+                    }
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
                 b"thead" | b"tbody" | b"tfoot" => table.close_group(&mut budget)?,
