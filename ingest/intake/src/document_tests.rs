@@ -385,3 +385,31 @@ fn a_table_within_a_cell_is_part_of_its_text() {
     let expected = json!([{"name": "a", "size": "5"}, {"name": "b", "size": "6; 100; 200"}]);
     assert_eq!(rows(page), expected);
 }
+
+#[test]
+fn text_that_a_style_hides_or_strikes_out_is_not_joined_to_the_value() {
+    for (cell, expected) in [
+        ("<b style='display:none'>1<b>2</b>3</b>7", "7"),
+        ("7<sup hidden>1</sup>", "7"),
+        ("<img hidden>7", "7"),
+        ("<p hidden>1<p>7", "7"),
+        ("<div><span hidden>1</div>7", "7"),
+        ("7<span style='display:none'>1", "7"),
+        (
+            "<span style='text-decoration: red line-through'>6</span>7",
+            "~~6~~7",
+        ),
+        (
+            "<s><i style='text-decoration-line:line-through'>6</i></s>7",
+            "~~6~~7",
+        ),
+        ("7<s>6", "7~~6~~"),
+    ] {
+        let page = format!("<table><tr><th>name<th>a<th>b<tr><td>x<td>{cell}<td>8</table>");
+        assert_eq!(
+            rows(page),
+            json!([{"name": "x", "a": expected, "b": "8"}]),
+            "{cell}"
+        );
+    }
+}

@@ -1,7 +1,7 @@
 //! The tables of an HTML page. End tags may be missing, as HTML allows.
 
 use crate::table::{Table, TableError, TableLayout};
-use crate::{ReadBudget, delimited, whole_text};
+use crate::{DEPTH_MAX, ReadBudget, delimited, whole_text};
 use html5gum::{StartTag, State, Token, Tokenizer};
 use std::io::{Cursor, Read};
 
@@ -12,6 +12,11 @@ const COLUMN_SPAN_MAX: usize = 1000;
 const STRUCK_OUT: &str = "~~";
 /// Separates the cells of a table within a cell. With a space, 1 and 200 would be read as 1200.
 const INNER_CELL_SEPARATOR: &str = "; ";
+/// The elements that have no end tag.
+const VOID_ELEMENTS: [&[u8]; 13] = [
+    b"area", b"base", b"br", b"col", b"embed", b"hr", b"img", b"input", b"link", b"meta",
+    b"source", b"track", b"wbr",
+];
 
 /// Removes the marks of struck-out text, unless they separate it from other text.
 fn without_idle_marks(text: String) -> String {
@@ -93,8 +98,16 @@ struct HtmlTable {
     cell: Option<(String, usize, usize)>,
     /// For each column, the text of a `rowspan` cell above and the number of rows it still covers.
     spanning: Vec<(String, usize)>,
-    /// How many open `span` and `div` elements are hidden, as sort keys are, or lie within one.
-    hidden: usize,
+    /// The open elements within the open cell, each with its name, from the outermost.
+    elements: Vec<(Vec<u8>, TextLook)>,
+}
+
+/// How a browser shows a text. An element passes its look on, unless an inner one has a later look.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum TextLook {
+    Plain,
+    StruckOut,
+    Hidden,
 }
 
 impl HtmlTable {
@@ -116,17 +129,66 @@ impl HtmlTable {
                 self.cell = Some((String::new(), columns, rows));
             }
             b"thead" | b"tbody" | b"tfoot" => self.close_group(budget)?,
-            b"span" | b"div" if self.hidden > 0 || is_hidden(tag) => self.hidden += 1,
-            b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
-            b"sup" => self.add_text("^"), // 10³ is not 103
-            b"del" | b"s" | b"strike" => self.add_text(STRUCK_OUT),
+            _ if self.cell.is_some() => {
+                budget.spend(ReadBudget::VALUE_BYTES)?;
+                self.open_element(tag);
+            }
             _ => {}
         }
         Ok(())
     }
 
+    fn open_element(&mut self, tag: &StartTag<()>) {
+        let name = tag.name.as_slice();
+        let follows_its_like = self.elements.last().is_some_and(|(open, _)| open == name);
+        if follows_its_like && matches!(name, b"p" | b"li") {
+            self.close_element(name);
+        }
+        if !tag.self_closing && !VOID_ELEMENTS.contains(&name) {
+            let look = look(tag).max(self.look());
+            if (self.look(), look) == (TextLook::Plain, TextLook::StruckOut) {
+                self.add_text(STRUCK_OUT);
+            }
+            self.elements.push((name.to_vec(), look));
+        }
+        match name {
+            b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
+            b"sup" => self.add_text("^"), // 10³ is not 103
+            _ => {}
+        }
+    }
+
+    /// Closes the innermost element of this name, and all within it.
+    fn close_element(&mut self, name: &[u8]) {
+        if matches!(name, b"p" | b"div" | b"li") {
+            self.add_text(" ");
+        }
+        let mut innermost = self.elements.iter().rev().take(DEPTH_MAX);
+        if let Some(within) = innermost.position(|(open, _)| open == name) {
+            self.keep_elements(self.elements.len() - within - 1);
+        }
+    }
+
+    /// Closes all but the outermost `count` elements.
+    fn keep_elements(&mut self, count: usize) {
+        let is_struck_out = self
+            .elements
+            .drain(count..)
+            .any(|(_, look)| look == TextLook::StruckOut);
+        if is_struck_out && self.look() == TextLook::Plain {
+            self.add_text(STRUCK_OUT);
+        }
+    }
+
+    fn look(&self) -> TextLook {
+        self.elements
+            .last()
+            .map_or(TextLook::Plain, |(_, look)| *look)
+    }
+
     fn add_text(&mut self, text: &str) {
-        if let Some((cell, ..)) = self.cell.as_mut().filter(|_| self.hidden == 0) {
+        let is_shown = self.look() != TextLook::Hidden;
+        if let Some((cell, ..)) = self.cell.as_mut().filter(|_| is_shown) {
             cell.push_str(text);
         }
     }
@@ -145,7 +207,7 @@ impl HtmlTable {
     }
 
     fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
-        self.hidden = 0;
+        self.keep_elements(0);
         let Some((text, columns, rows)) = self.cell.take() else {
             return Ok(());
         };
@@ -242,10 +304,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
                 b"thead" | b"tbody" | b"tfoot" => table.close_group(&mut budget)?,
-                b"span" | b"div" if table.hidden > 0 => table.hidden -= 1,
-                b"p" | b"div" | b"li" => table.add_text(" "),
-                b"del" | b"s" | b"strike" => table.add_text(STRUCK_OUT),
-                _ => {}
+                name => table.close_element(name),
             },
             (Token::String(text), Some(table)) => table.add_text(&String::from_utf8_lossy(&text)),
             _ => {}
@@ -258,18 +317,31 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
     Ok(closed)
 }
 
-/// Whether an element's own attributes keep a browser from showing it.
-fn is_hidden(tag: &StartTag<()>) -> bool {
+/// The look that an element has by its own name and attributes.
+fn look(tag: &StartTag<()>) -> TextLook {
     let style = tag.attributes.get(b"style".as_slice());
     let style = style.map_or_else(String::new, |it| String::from_utf8_lossy(it).to_lowercase());
     let is_set = |property: &str, value: &str| {
         let mut declarations = style.split(';').filter_map(|it| it.split_once(':'));
         let last = declarations.rfind(|(name, _)| name.trim() == property);
-        last.is_some_and(|(_, set)| set.trim().starts_with(value))
+        last.is_some_and(|(_, set)| {
+            set.split([' ', '\t', '\n', '\r', '!'])
+                .any(|it| it == value)
+        })
     };
-    tag.attributes.contains_key(b"hidden".as_slice())
+    if tag.attributes.contains_key(b"hidden".as_slice())
         || is_set("display", "none")
         || is_set("visibility", "hidden")
+    {
+        TextLook::Hidden
+    } else if matches!(tag.name.as_slice(), b"del" | b"s" | b"strike")
+        || is_set("text-decoration", "line-through")
+        || is_set("text-decoration-line", "line-through")
+    {
+        TextLook::StruckOut
+    } else {
+        TextLook::Plain
+    }
 }
 
 /// The number of columns or rows that a cell spans, by the attribute `name`.
