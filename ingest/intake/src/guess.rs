@@ -6,7 +6,7 @@ use crate::marks::may_be_missing;
 use crate::table::{Row, Table};
 use crate::template::{Template, cell, plain};
 use crate::value::{CellStyle, any_number};
-use dates::{PeriodStyle, day, period};
+use dates::{DateOrder, PeriodStyle, day, period};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -227,9 +227,18 @@ impl Mapping {
                 let is_early = |year: i32| year < i32::from(*COLUMN_YEARS.start());
                 texts.retain(|text| !text.parse().is_ok_and(is_early));
             }
-            let read = texts
-                .iter()
-                .filter_map(|text| period(text, PeriodStyle::default()));
+            // The order of day and month is settled later, or else the row is refused.
+            let read = texts.iter().filter_map(|text| {
+                [None, Some(DateOrder::Dmy)].into_iter().find_map(|order| {
+                    period(
+                        text,
+                        PeriodStyle {
+                            order,
+                            ..PeriodStyle::default()
+                        },
+                    )
+                })
+            });
             let read = read.filter(|period| COLUMN_YEARS.contains(&period.start.year()));
             // Allow a few non-periods, as in a row of totals or a footer.
             read.count() * 5 > texts.len() * 4

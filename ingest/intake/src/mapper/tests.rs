@@ -489,3 +489,14 @@ fn the_elements_of_an_array_keep_their_places() {
         ]
     );
 }
+
+#[test]
+fn days_in_a_period_column_are_periods_in_the_order_that_the_table_shows() {
+    let lines = claims("Shop,Period,Sales\na,01/02/2026,1\na,13/02/2026,2\n", "");
+    assert_eq!(
+        lines,
+        ["a sales 1 period=01/02/2026", "a sales 2 period=13/02/2026"]
+    );
+    let open = claims("Shop,Period,Sales\na,01/02/2026,1\n", "");
+    assert!(open[0].contains("--date-order"), "{open:?}");
+}
