@@ -1,6 +1,6 @@
 //! Warns if the first rows suggest that a mapping conflates distinct values or misreads them.
 
-use super::{RowMapper, context};
+use super::{PREDICATE_BYTES_MAX, RowMapper, context};
 use crate::guess::COLUMNS_EXAMINED_MAX;
 use crate::plan::ColumnRole;
 use crate::table::{Row, Table, some_of};
@@ -11,6 +11,8 @@ use std::sync::Arc;
 
 /// Maximum warnings about columns with unrecognised number or date formats.
 const SPELLINGS_MAX: usize = 5;
+/// Maximum characters of a long column name in a warning.
+const NAME_CHARS_MAX: usize = 40;
 
 impl RowMapper {
     /// Returns warnings about the mapping. Consumes the mapper, since mapping the first rows
@@ -23,12 +25,39 @@ impl RowMapper {
 
     /// The warnings that hold whichever subjects the rows get.
     pub fn doubts_about_columns(&mut self, table: &Table) -> Vec<String> {
-        let doubts = [self.merged_columns(table), self.units_in_texts(table)];
+        let doubts = [
+            self.unfit_names(table),
+            self.merged_columns(table),
+            self.units_in_texts(table),
+        ];
         let kinds = self.kinds.iter();
         let spellings = kinds.filter_map(|(predicate, kinds)| kinds.odd_spelling(predicate));
         (doubts.into_iter().flatten())
             .chain(spellings.take(SPELLINGS_MAX))
             .collect()
+    }
+
+    /// Warns of columns whose names give an empty or too long predicate.
+    fn unfit_names(&mut self, table: &Table) -> Option<String> {
+        let mut names = Vec::new();
+        for name in &table.columns {
+            if let ColumnRole::Values(column) = &*self.plan.role(name)
+                && let Some(predicate) = &column.predicate
+                && !(1..=PREDICATE_BYTES_MAX).contains(&predicate.len())
+            {
+                let start: String = name.chars().take(NAME_CHARS_MAX).collect();
+                let rest = if start.len() < name.len() { "*" } else { "" };
+                names.push(format!("`{start}{rest}`"));
+            }
+        }
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "a predicate has 1 to {PREDICATE_BYTES_MAX} bytes, so the values of these columns \
+                 are refused until --column gives them another name: {}",
+                some_of(&names)
+            )
+        })
     }
 
     /// Warns if several numeric columns map to the same predicate and period.

@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 
 /// Maximum predicates with their own value statistics. Further ones share one entry.
 const PROPERTIES_MAX: usize = 10_000;
-/// Maximum length of a predicate that gets its own value statistics.
+/// Maximum length of a predicate. A longer one gets no value statistics of its own.
 const PREDICATE_BYTES_MAX: usize = 256;
 /// The statistics key shared by predicates beyond these limits.
 const OTHER_PROPERTIES: &str = "(others)";

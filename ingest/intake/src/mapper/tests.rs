@@ -500,3 +500,19 @@ fn days_in_a_period_column_are_periods_in_the_order_that_the_table_shows() {
     let open = claims("Shop,Period,Sales\na,01/02/2026,1\n", "");
     assert!(open[0].contains("--date-order"), "{open:?}");
 }
+
+#[test]
+fn a_column_whose_name_makes_no_predicate_is_reported_with_the_way_out() {
+    let doubts = |name: &str, corrections| {
+        let table = table(&format!("name,{name}\na,1\n"));
+        let mapper = RowMapper::new(&mapping(&table, corrections), &table, is_unit);
+        mapper.unwrap().doubts(&table).concat()
+    };
+    assert!(doubts(&"x".repeat(257), "").contains("--column"));
+    assert!(doubts("%", "").contains("--column"));
+    assert_eq!(doubts(&"x".repeat(256), ""), "");
+    assert_eq!(
+        doubts(&"x".repeat(257), "columns.'xx*'.predicate = 'x'"),
+        ""
+    );
+}
