@@ -484,6 +484,13 @@ impl ClaimView {
         ClaimMarks::of(claim.meta.pairs()).mark_an_end(claim.lifecycle, claim.validity)
     }
 
+    /// Whether the claim gives way to one that is valid in `period`.
+    pub fn spares(&self, period: Validity) -> bool {
+        let claim = &self.assertion;
+        let made_at = model::lens::clamped(claim.timestamp, self.received_at);
+        ClaimMarks::of(claim.meta.pairs()).spare(claim.validity, made_at, period)
+    }
+
     /// The claim's validity up to the end of its value.
     pub fn period(&self) -> Validity {
         self.assertion.validity.until(self.ends_at)

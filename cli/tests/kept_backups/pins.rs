@@ -87,6 +87,40 @@ fn restore_too_early(site: &BackupSite, server: NodeServer) -> NodeServer {
 }
 
 #[test]
+fn the_file_of_an_erased_import_stays_refused_after_a_restore_to_before_the_import() {
+    let site = BackupSite::new();
+    let import = |server: &NodeServer, name: &str, rows: &str, flags: &[&str]| {
+        let file = site.path(name);
+        fs::write(&file, format!("id,phone\n{rows}\n")).unwrap();
+        let keys = site.path("keys");
+        let words = ["import", &file, "--url", &server.url, "--key-dir", &keys];
+        let table = ["--subject", "p://{id}", "--header", "1", "--source", "Shop"];
+        stemedb(&[&words[..], &table, flags].concat())
+    };
+    let server = site.serve(&[]);
+    assert_eq!(import(&server, "staff.csv", "ada,a", &[]).0, 0);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "before", "--from"]).0, 0);
+    assert_eq!(import(&server, "staff.csv", "ada,secret", &[]).0, 0);
+    done(
+        &server,
+        &["record", "erase", "--import", "staff-2", "--yes"],
+    );
+    done(&server, &["backup"]);
+    server.terminate();
+    assert_eq!(site.restore("back", &["--pin", "before"]).0, 0);
+
+    let server = NodeServer::start(site.path("back").as_ref(), &[]);
+    let (_, said) = import(&server, "staff.csv", "ada,secret\nbob,b", &[]);
+    assert!(said.contains("an import of the table staff"), "{said}");
+    let allowed = ["--allow-erased=import"];
+    assert_eq!(import(&server, "staff.csv", "ada,c", &allowed).0, 0);
+    assert_eq!(import(&server, "staff.csv", "ada,d", &[]).0, 0);
+    let (code, said) = import(&server, "other.csv", "ada,secret", &[]);
+    assert!(code == 3 && said.contains("the same contents"), "{said}");
+}
+
+#[test]
 fn a_pin_lacks_a_subject_that_was_erased_in_a_later_cluster_without_its_claims() {
     let site = BackupSite::new();
     let successor = restore_too_early(&site, site.serve(&[]));

@@ -1,6 +1,8 @@
 //! All notes of a store, indexed by what they concern. The result does not depend on their order.
 
-use super::{ClaimPlace, CoveredRecord, ErasureNote, ErasureRule, KeyStart, NameDigest, start_of};
+use super::{
+    ClaimPlace, CoveredRecord, ErasedFile, ErasureNote, ErasureRule, KeyStart, NameDigest, start_of,
+};
 use crate::editions::EditionId;
 use crate::record::{CellKey, TableEdition};
 use crate::{AgentId, ErasedRecord, RecordId, Stamp};
@@ -18,6 +20,8 @@ pub struct ErasureNotes {
     /// The latest stamp that a rule for a subject or a prefix covers.
     until: Stamp,
     sources: BTreeMap<KeyStart, SourceNotes>,
+    /// The time from which each note on an ended source or epoch counts.
+    ended_evidence: BTreeMap<ErasureNote, Stamp>,
 }
 
 /// The notes that concern the editions and claims of one source.
@@ -29,6 +33,8 @@ pub struct SourceNotes {
     pub replaced: BTreeSet<(CellKey, EditionId)>,
     /// The editions whose claims are all erased.
     pub erased: BTreeSet<EditionId>,
+    /// The files of those editions.
+    pub files: BTreeSet<ErasedFile>,
     /// The editions that stay undone, each with the id of its note.
     pub undone: BTreeMap<EditionId, RecordId>,
     /// The ids of those notes, by the beginning of the id of the import's record.
@@ -53,6 +59,8 @@ impl ErasureNotes {
         let note = ErasureNote::of(tombstone).filter(|note| self.all.insert(*note))?;
         if let ErasureNote::Rule(rule) = note {
             self.add_rule(rule, *tombstone);
+        } else if let ErasureNote::EndedEvidence { .. } = note {
+            self.ended_evidence.insert(note, note.since(tombstone));
         }
         if let Some(signer) = note.signer() {
             let source = self.sources.entry(signer).or_default();
@@ -89,6 +97,18 @@ impl ErasureNotes {
     /// Whether the subject or the value with this hash was erased.
     pub fn has_hash(&self, hash: RecordId) -> bool {
         self.all.contains(&ErasureNote::Hash(hash))
+    }
+
+    /// Since when a note keeps the source `id` withdrawn, or the epoch `id` superseded, if that is
+    /// not after `as_of`.
+    pub fn ended_at(&self, id: RecordId, as_of: Stamp) -> Option<Stamp> {
+        let since = self.ended_evidence.get(&ErasureNote::ended_evidence(id));
+        since.copied().filter(|since| *since <= as_of)
+    }
+
+    /// The id of the note for which [`Self::ended_at`] has a time.
+    pub fn ended_by(&self, id: RecordId, as_of: Stamp) -> Option<RecordId> {
+        (self.ended_at(id, as_of)).map(|_| ErasureNote::ended_evidence(id).id())
     }
 
     /// The notes on the source that has these keys.
@@ -193,7 +213,10 @@ impl SourceNotes {
             ErasureNote::Rule(ErasureRule::Import { edition, .. }) => {
                 self.erased.insert(edition);
             }
-            ErasureNote::Hash(_) | ErasureNote::Rule(_) => {}
+            ErasureNote::File { file, .. } => {
+                self.files.insert(file);
+            }
+            ErasureNote::Hash(_) | ErasureNote::Rule(_) | ErasureNote::EndedEvidence { .. } => {}
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
             }

@@ -6,7 +6,7 @@
 use super::{ErasureRule, NameDigest, start_of};
 use crate::editions::{EditionId, EditionMark};
 use crate::lens::ClaimValue;
-use crate::record::{CellKey, Validity};
+use crate::record::{CellKey, TableEdition, Validity};
 use crate::timeline::PERIOD_META_KEY;
 use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, hex};
 use std::fmt;
@@ -67,6 +67,29 @@ pub enum ErasureNote {
         /// The beginning of the id of the copy.
         record: [u8; 19],
     },
+    /// A source was withdrawn, or an epoch superseded, when a record that showed this was erased.
+    EndedEvidence {
+        /// The beginning of the id of the source or the epoch.
+        record: [u8; 31],
+    },
+    /// An erased import had this file. The note outlasts a restore to a time before the import.
+    File {
+        /// The key that signed the import.
+        signer: KeyStart,
+        /// The file, as its edition described it.
+        file: ErasedFile,
+    },
+}
+
+/// The file of an erased import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ErasedFile {
+    /// The import's sequence.
+    pub sequence: u64,
+    /// The [hash](TableEdition::table_hash) of the name of its table.
+    pub table: u32,
+    /// The beginning of the digest of its claims.
+    pub contents: [u8; 8],
 }
 
 /// The number of bytes in which a note stores a sequence or a time, which are below 2^53.
@@ -149,17 +172,35 @@ impl ErasureNote {
         Self::StandIn { signer, record }
     }
 
+    /// The note that the source or epoch `record` stays withdrawn or superseded.
+    pub fn ended_evidence(record: RecordId) -> Self {
+        let record = start_of(&record.0);
+        Self::EndedEvidence { record }
+    }
+
+    /// The note that the file of an `edition` by `signer` is erased.
+    pub fn file(signer: AgentId, edition: &TableEdition) -> Self {
+        let file = ErasedFile {
+            sequence: edition.sequence,
+            table: TableEdition::table_hash(edition.table.as_str()),
+            contents: (edition.contents.0.first_chunk().copied()).unwrap_or_default(),
+        };
+        let signer = KeyStart::of(signer);
+        Self::File { signer, file }
+    }
+
     /// The time from which the note counts, given its tombstone. A note that keeps the effect of a
     /// record has that record's stamp, so that it changes no earlier answer. What is erased is
     /// erased at all times.
     pub fn since(self, tombstone: &ErasedRecord) -> Stamp {
         match self {
-            Self::Hash(_) | Self::Rule(_) => Stamp::ZERO,
+            Self::Hash(_) | Self::Rule(_) | Self::File { .. } => Stamp::ZERO,
             Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Undone { .. }
-            | Self::StandIn { .. } => tombstone.stamp,
+            | Self::StandIn { .. }
+            | Self::EndedEvidence { .. } => tombstone.stamp,
         }
     }
 
@@ -176,8 +217,9 @@ impl ErasureNote {
             | Self::EndedClaims { signer, .. }
             | Self::EndedClaim { signer, .. }
             | Self::Undone { signer, .. }
-            | Self::StandIn { signer, .. } => Some(signer),
-            Self::Hash(_) | Self::Rule(_) => None,
+            | Self::StandIn { signer, .. }
+            | Self::File { signer, .. } => Some(signer),
+            Self::Hash(_) | Self::Rule(_) | Self::EndedEvidence { .. } => None,
         }
     }
 
@@ -270,6 +312,11 @@ impl ErasureNote {
             } => (6, [&signer.0[..], &short(sequence), &import].concat()),
             Self::StandIn { signer, record } => (7, [&signer.0[..], &record].concat()),
             Self::EndedClaim { signer, record } => (8, [&signer.0[..], &record].concat()),
+            Self::EndedEvidence { record } => (9, record.to_vec()),
+            Self::File { signer, file } => {
+                let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
+                (10, [&signer.0[..], &short(file.sequence), &names].concat())
+            }
         };
         let mut encoded = std::iter::once(kind).chain(fields);
         [(); 32].map(|()| encoded.next().unwrap_or(0))
@@ -315,6 +362,17 @@ impl ErasureNote {
             8 => Self::EndedClaim {
                 signer: KeyStart(fields.take()?),
                 record: fields.take()?,
+            },
+            9 => Self::EndedEvidence {
+                record: fields.take()?,
+            },
+            10 => Self::File {
+                signer: KeyStart(fields.take()?),
+                file: ErasedFile {
+                    sequence: fields.number()?,
+                    table: u32::from_le_bytes(fields.take()?),
+                    contents: fields.take()?,
+                },
             },
             _ => return None,
         })
@@ -380,6 +438,15 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
         ErasureNote::ended_claim(key, id),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
+        ErasureNote::ended_evidence(id),
+        ErasureNote::File {
+            signer,
+            file: ErasedFile {
+                sequence: EditionId::SEQUENCE_MAX,
+                table: 0x0102_0304,
+                contents: [5; 8],
+            },
+        },
     ] {
         let tombstone = note.tombstone(until, key, Timestamp::EPOCH);
         assert_eq!(ErasureNote::of(&tombstone), Some(note));

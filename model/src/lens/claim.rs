@@ -292,8 +292,7 @@ impl<'a> StoredClaim<'a> {
 
     /// Whether this is an undated claim that leaves `period` alone.
     pub fn spares(&self, period: Validity) -> bool {
-        let spared = self.marks.spares.filter(|_| !self.validity.is_bounded());
-        spared.is_some_and(|it| it.include(period, self.clamped_timestamp().into()))
+        (self.marks).spare(self.validity, self.clamped_timestamp(), period)
     }
 
     /// The sort key for one author's list. A claim without a position comes first: it is the value

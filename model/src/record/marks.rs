@@ -4,7 +4,7 @@
 //! claim without marks has the meaning that it had before format version 4.
 
 use super::{Lifecycle, Validity};
-use crate::ValidTime;
+use crate::{Timestamp, ValidTime};
 
 /// The meta key of a claim's [`StatementRole`].
 pub const STATEMENT_META_KEY: &str = "stemedb.statement";
@@ -79,6 +79,13 @@ impl ClaimMarks {
     /// Whether a claim with these marks is the end of its value.
     pub fn mark_an_end(self, lifecycle: Lifecycle, validity: Validity) -> bool {
         !lifecycle.is_active() && self.spares.is_some() && validity.from().is_some()
+    }
+
+    /// Whether a claim with these marks and this `validity`, which was made at `made_at`, gives way
+    /// to one that is valid in `period`.
+    pub fn spare(self, validity: Validity, made_at: Timestamp, period: Validity) -> bool {
+        let spared = self.spares.filter(|_| !validity.is_bounded());
+        spared.is_some_and(|it| it.include(period, made_at.into()))
     }
 
     /// The number of the whole statement to which the claim belongs, if it says so.

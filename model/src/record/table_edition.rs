@@ -122,18 +122,30 @@ impl TableEdition {
     /// The table of the copy that stands in for an erased part of `table`. It hides the name, and
     /// still tells a source's tables apart.
     pub fn stand_in_table(table: &str) -> String {
-        if Self::is_stand_in_table(table) {
-            return table.to_owned();
-        }
-        let [first, second, third, fourth, ..] = *blake3::hash(table.as_bytes()).as_bytes();
-        let hash = u32::from_be_bytes([first, second, third, fourth]);
+        Self::table_of_hash(Self::table_hash(table))
+    }
+
+    /// The hash of a table's name, which its stand-ins have too.
+    pub fn table_hash(table: &str) -> u32 {
+        Self::hash_in(table).unwrap_or_else(|| {
+            let [first, second, third, fourth, ..] = *blake3::hash(table.as_bytes()).as_bytes();
+            u32::from_be_bytes([first, second, third, fourth])
+        })
+    }
+
+    /// The [`Self::stand_in_table`] for a table with this hash.
+    pub fn table_of_hash(hash: u32) -> String {
         format!("{}{hash:08x}", Self::STAND_IN_START)
     }
 
     /// Whether a table's name has the form of [`Self::stand_in_table`].
     pub fn is_stand_in_table(table: &str) -> bool {
-        let hash = table.strip_prefix(Self::STAND_IN_START);
-        hash.is_some_and(|it| it.len() == 8 && it.bytes().all(|it| it.is_ascii_hexdigit()))
+        Self::hash_in(table).is_some()
+    }
+
+    fn hash_in(stand_in_table: &str) -> Option<u32> {
+        let digits = stand_in_table.strip_prefix(Self::STAND_IN_START)?;
+        crate::hex::parse(digits).map(u32::from_be_bytes)
     }
 
     /// The id by which claims and later editions name this edition.

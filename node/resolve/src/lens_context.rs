@@ -350,6 +350,14 @@ impl<'a> ClaimContext<'a> {
         Ok(false)
     }
 
+    /// The record in force that has withdrawn the source `id`, or superseded the epoch `id`.
+    pub fn end_of(&mut self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
+        self.identities()?;
+        let withdrawal = self.source(id)?.and_then(|it| it.withdrawn_by);
+        let end = withdrawal.or(self.successor(id)?);
+        Ok(end.map(|id| self.global(id)).transpose()?.flatten())
+    }
+
     /// Describes the cells of `own`, the claims of `author` on the question that was loaded last,
     /// for the next edition of the table whose name has the hash `table`. Also returns the edition
     /// that the next one follows.
@@ -463,6 +471,7 @@ impl<'a> ClaimContext<'a> {
             return Err(ContextError::Damaged(position.to_string()));
         }
         let withdrawn_by = withdrawn.records.first().map(StoredRecord::id);
+        let withdrawn_by = withdrawn_by.or_else(|| self.noted_end(id));
         // If the source's record is missing, only a curator's retraction of it can be known.
         let class = signed.map(|signed| SourceClass::from(&signed.body.source_class));
         let identity = signed.map_or(SourceIdentity(id.0), |signed| {
@@ -494,8 +503,14 @@ impl<'a> ClaimContext<'a> {
             .unwrap_or_default();
         let successor =
             self.first_that_counts((&id).into(), ReferenceKind::Supersedes, &authors)?;
+        let successor = successor.or_else(|| self.noted_end(id));
         self.epochs.insert(id, successor);
         Ok(successor)
+    }
+
+    /// The note of an erasure that keeps a source withdrawn, or an epoch superseded.
+    fn noted_end(&self, id: RecordId) -> Option<RecordId> {
+        (self.reader).erasure_notes(|notes| notes.ended_by(id, self.as_of))
     }
 
     /// Returns an agent's trust, or `None` if no outcome has changed it.

@@ -12,11 +12,11 @@ use crate::read::views::imports::list_imports;
 use api::database::{EraseError, ImportsPlan, ReadError, RecordSnapshot, SubmitError};
 use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
 use model::editions::EditionId;
-use model::erasure::{CoveredRecord, ErasureNote, ErasureNotes, ErasureRule, KeyStart, table_note};
+use model::erasure::{CoveredRecord, ErasureNote, ErasureNotes, ErasureRule, KeyStart};
 use model::record::{Subject, TableEdition};
 use model::{AgentId, Home, InputRefusal, RecordId, RefusalCode, Stamp, Timestamp};
 use resolve::curation::GlobalView;
-use resolve::curation::tables::later_edition;
+use resolve::curation::tables::notes_on_file;
 use std::collections::BTreeSet;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -87,14 +87,13 @@ impl Erasures {
             signer: KeyStart::of(*signer),
             edition: *edition,
         }));
-        let later = later_editions(&view, signed).await.map_err(not_read)?;
-        let notes = Vec::from_iter(later.iter().map(|it| ErasureNote::Hash(table_note(*it))));
+        let notes = notes_on_files(&view, signed).await.map_err(not_read)?;
         self.take_notes(&notes, order.dry_run).await?;
         let editions = Vec::from_iter(shares.iter().filter_map(|it| it.edition_record));
         let ends_unchanged_cells = self.any_replaces_unlisted(editions).await?;
         Ok(SubjectErasure {
             ends_unchanged_cells,
-            has_later_editions: !later.is_empty(),
+            has_later_editions: notes.iter().any(|it| matches!(it, ErasureNote::Hash(_))),
             ..self.erase_by(&rules, &[], order, records).await?
         })
     }
@@ -182,11 +181,11 @@ impl Erasures {
     }
 }
 
-/// The last edition of each table in which one of these signers' editions has a successor.
-async fn later_editions(
+/// The notes by which imports recognise the files of these signers' editions.
+async fn notes_on_files(
     view: &ReadView,
     signed: Vec<(AgentId, EditionId)>,
-) -> Result<Vec<EditionId>, ReadError> {
+) -> Result<Vec<ErasureNote>, ReadError> {
     let standing = view.standing(Stamp::MAX).await?;
     let read = view.read_store(move |reader, caches| {
         let view = GlobalView {
@@ -195,10 +194,11 @@ async fn later_editions(
             standing: &standing,
             as_of: Stamp::MAX,
         };
-        let later = signed.iter().filter_map(|(signer, edition)| {
-            later_edition(view, standing.identities.identity(*signer), *edition).transpose()
-        });
-        Ok(later.collect::<Result<_, _>>()?)
+        let mut notes = Vec::new();
+        for (signer, edition) in signed {
+            notes.extend(notes_on_file(view, signer, edition)?);
+        }
+        Ok(notes)
     });
     read.await
 }

@@ -16,11 +16,14 @@ use model::editions::{
 };
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
 use model::lens::{ExclusionReason, Rule};
-use model::record::{CellKey, ClaimMarks, Import, TableEdition};
+use model::record::{CellKey, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
+use resolve::lens_context::ClaimContext;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use storage::stored::StoredRecord;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
@@ -54,6 +57,12 @@ impl Erasures {
             self.keep_undone(id).await?;
         } else if let RecordBody::Retraction(retraction) = body {
             self.keep_undone(retraction.target).await?;
+        } else if let RecordBody::Epoch(epoch) = body {
+            let superseded = epoch.succession.iter().flat_map(|it| it.epochs());
+            let epochs = superseded.copied().chain([id]).collect();
+            self.keep_ended(epochs, id).await?;
+        } else if let RecordBody::Source(_) = body {
+            self.keep_ended(vec![id], id).await?;
         }
         Ok(RelatedClaims::default())
     }
@@ -130,6 +139,35 @@ impl Erasures {
         }
     }
 
+    /// Notes those of the sources and epochs in `evidence` that would count again without the
+    /// record `erased`: it has ended them, or it shows who had the right to.
+    async fn keep_ended(
+        &self,
+        evidence: Vec<RecordId>,
+        erased: RecordId,
+    ) -> Result<(), EraseError> {
+        let view = ReadView::at_present(&self.gatherer).await;
+        let view = view.map_err(not_read)?;
+        let standing = view.standing(Stamp::MAX).await.map_err(not_read)?;
+        let notes = view.read_store(move |reader, caches| {
+            let mut context = ClaimContext::new(reader, caches, Arc::clone(&standing), Stamp::MAX);
+            let mut notes = DatedNotes::new();
+            for id in evidence {
+                let needs_erased = |end: &StoredRecord| {
+                    let is_curated = standing.has_curator::<AgentId>(&end.agents(), end.stamp());
+                    end.id() == erased || (id == erased && !is_curated)
+                };
+                let end = context.end_of(id)?.filter(needs_erased);
+                notes.extend(end.map(|it| (ErasureNote::ended_evidence(id), it.stamp())));
+            }
+            Ok(notes)
+        });
+        for (note, since) in notes.await.map_err(not_read)? {
+            self.note_since(note, since).await?;
+        }
+        Ok(())
+    }
+
     /// Notes that the import with the record `import` is undone, if there is one and it is.
     async fn keep_undone(&self, import: RecordId) -> Result<(), EraseError> {
         let plan = ImportsPlan {
@@ -162,15 +200,28 @@ impl Erasures {
 struct ClaimErasure<'a> {
     answer: &'a ResolvedQuestion,
     erased: &'a ClaimView,
+    /// The active claims that its source had made before it, the newest first.
+    older: Vec<&'a ClaimView>,
 }
 
 impl<'a> ClaimErasure<'a> {
     fn of(answer: &'a ResolvedQuestion, id: RecordId) -> Option<Self> {
         let erased = answer.claims.iter().find(|it| it.id == id)?;
-        Some(Self { answer, erased })
+        let is_older = |ClaimView { assertion, .. }: &&ClaimView| {
+            assertion.authors == erased.assertion.authors
+                && assertion.lifecycle.is_active()
+                && assertion.timestamp < erased.assertion.timestamp
+        };
+        let mut older = Vec::from_iter(answer.claims.iter().filter(is_older));
+        older.sort_by_key(|it| Reverse(it.assertion.timestamp));
+        Some(Self {
+            answer,
+            erased,
+            older,
+        })
     }
 
-    fn others(&self) -> impl Iterator<Item = &'a ClaimView> {
+    fn others(&self) -> impl Iterator<Item = &'a ClaimView> + Clone {
         (self.answer.claims.iter()).filter(|it| it.id != self.erased.id)
     }
 
@@ -259,12 +310,13 @@ impl<'a> ClaimErasure<'a> {
                 |it: &ClaimView| self.is_of_source(it) && place(it) == ended && order(it) <= until;
             // Among many values, a claim replaces only its own, and the earlier others must stay.
             let counting = self.answer.candidates().chain(answer.candidates());
-            let apart = self.others().filter(|it| !self.always_replaces(it));
+            let covered = self.others().filter(|it| is_covered(it));
+            let apart = covered.clone().filter(|it| !self.always_replaces(it));
             let is_too_wide = counting
                 .filter(|it| it.id != id)
                 .chain(apart)
                 .any(is_covered);
-            let are_all = self.others().filter(|it| is_covered(it)).count() == claims.len();
+            let are_all = covered.count() == claims.len();
             if is_too_wide || (are_all && claims.len() <= SINGLE_NOTES_MAX) {
                 single.extend(claims);
             } else {
@@ -288,15 +340,15 @@ impl<'a> ClaimErasure<'a> {
     /// leave out an epoch, and an undated claim may spare other periods.
     fn always_replaces(&self, other: &ClaimView) -> bool {
         let (own, its) = (&self.erased.assertion, &other.assertion);
+        let replaces = |it: &ClaimView| spans(it, other) && !it.spares(other.period());
         // The erased claim also ends the older ones that had replaced `other`.
-        let is_older =
-            |it: &&ClaimView| self.is_of_source(it) && is_between(it, [other, self.erased]);
-        let mut replacing = self.others().filter(is_older).chain([self.erased]);
+        let older = self.older.iter().copied();
+        let mut between = older.take_while(|it| its.timestamp < it.assertion.timestamp);
         (&own.subject, &own.predicate) == (&its.subject, &its.predicate)
             && (own.epoch.is_none() || own.epoch == its.epoch)
             && spans(self.erased, other)
             && !other.is_end()
-            && replacing.any(|it| spans(it, other) && !spares(it, other))
+            && (replaces(self.erased) || between.any(replaces))
     }
 }
 
@@ -305,21 +357,6 @@ fn spans(claim: &ClaimView, other: &ClaimView) -> bool {
     let other = other.assertion.validity;
     let shared = claim.assertion.validity.overlap(other);
     shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
-}
-
-/// Whether `claim` gives way to `other` in that one's period.
-fn spares(ClaimView { assertion, .. }: &ClaimView, other: &ClaimView) -> bool {
-    let spared = ClaimMarks::of(assertion.meta.pairs()).spares;
-    let spared = spared.filter(|_| !assertion.validity.is_bounded());
-    spared.is_some_and(|it| it.include(other.period(), assertion.timestamp.into()))
-}
-
-/// Whether `claim` is active, and was made after the first of two claims and before the second.
-fn is_between(claim: &ClaimView, [first, second]: [&ClaimView; 2]) -> bool {
-    let made = claim.assertion.timestamp;
-    claim.assertion.lifecycle.is_active()
-        && first.assertion.timestamp < made
-        && made < second.assertion.timestamp
 }
 
 /// Yields the claims that do not count, each with the reason.

@@ -31,9 +31,10 @@ impl NextImport {
 /// The files of a source that may have the values of an erased import.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ErasedFiles {
-    /// The tables that have had no edition since one of their imports was erased.
+    /// The tables that have had no edition since one of their imports was erased. After a restore
+    /// to an earlier time, the name is `erased-` and a hash of the table's name.
     pub tables: Vec<String>,
-    /// The `contents` of the erased editions, the latest first.
+    /// The `contents` of the erased editions, or after such a restore their first 16 digits.
     pub contents: Vec<String>,
 }
 

@@ -32,7 +32,7 @@ use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
 use model::lens::ClaimValue;
-use model::record::{ClaimCell, Edition, Subject};
+use model::record::{ClaimCell, Edition, Subject, TableEdition};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -263,11 +263,14 @@ impl FileEdition {
         let is_guessed = self.options.table.is_none() && table != shares.new_table();
         let reason = self.sources.iter().find_map(|(identity, extent)| {
             let ErasedFiles { tables, contents } = &shares.get(*identity)?.erased;
-            if contents.contains(&extent.contents().to_string()) {
+            let own = extent.contents().to_string();
+            if contents.iter().any(|it| own.starts_with(it)) {
                 return Some("an import with the same contents".to_owned());
             }
-            let erased = tables.iter().find(|it| is_guessed || *it == table)?;
-            Some(format!("an import of the table {erased}"))
+            let is_own = |it: &str| TableEdition::table_hash(it) == TableEdition::table_hash(table);
+            let own = tables.iter().any(|it| is_own(it)).then_some(table);
+            let other = tables.first().filter(|_| is_guessed).map(String::as_str);
+            Some(format!("an import of the table {}", own.or(other)?))
         });
         match reason.filter(|_| self.options.allow_erased.is_none()) {
             Some(what) => Err(CommandFailure::Refused(harmless(&format!(

@@ -106,6 +106,7 @@ impl ContextPast<'_> {
                 .map(StoredRecord::agents)
                 .unwrap_or_default();
             sifting.extend(record.map(|it| it.stamp()).filter(|at| *at > first_named));
+            sifting.extend(self.reader.erasure_notes(|it| it.ended_at(id, self.as_of)));
             let said = self.said((&id).into(), relation, &authors)?;
             let last = said
                 .last()

@@ -6,7 +6,7 @@ use crate::error::ContextError;
 use api_types::answer::{ErasedFiles, TableHead};
 use model::AgentId;
 use model::editions::{EditionId, SourceEditions};
-use model::erasure::table_note;
+use model::erasure::{ErasedFile, ErasureNote, table_note};
 use model::record::{EditionLists, Subject, TableEdition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,19 +68,37 @@ pub fn erased_files_of(
             files.contents.push(edition.contents.to_string());
         }
     }
+    // A restore to an earlier time has left only the notes of these imports.
+    let is_lost = |file: &&ErasedFile| lineage.editions().all(|it| it.sequence != file.sequence);
+    for file in lineage.notes.files.iter().rev().filter(is_lost) {
+        let mut later = lineage.editions().filter(|it| it.sequence > file.sequence);
+        if later.all(|it| TableEdition::table_hash(it.table.as_str()) != file.table) {
+            files.tables.push(TableEdition::table_of_hash(file.table));
+        }
+        if allowed.iter().all(|it| !it.0.starts_with(&file.contents)) {
+            let start = u64::from_be_bytes(file.contents);
+            files.contents.push(format!("{start:016x}"));
+        }
+    }
     Ok(files)
 }
 
-/// The last edition of the table that `edition` belongs to, if that is a later one.
-pub fn later_edition(
+/// The notes by which imports recognise the file of an `edition` by `signer` once it is erased.
+pub fn notes_on_file(
     view: GlobalView<'_>,
-    author: AgentId,
+    signer: AgentId,
     edition: EditionId,
-) -> Result<Option<EditionId>, ContextError> {
+) -> Result<Vec<ErasureNote>, ContextError> {
+    let author = view.standing.identities.identity(signer);
     let lineage = &EditionLookup::default().of(view, author)?.lineage;
-    let own = lineage.editions().find(|it| it.id() == edition);
-    let last = own.and_then(|own| lineage.editions().rev().find(|it| it.table == own.table));
-    Ok(last.map(TableEdition::id).filter(|it| *it != edition))
+    let Some(own) = lineage.editions().find(|it| it.id() == edition) else {
+        return Ok(Vec::new());
+    };
+    let last = lineage.editions().rev().find(|it| it.table == own.table);
+    let later = last.map(TableEdition::id).filter(|it| *it != edition);
+    let of_later = later.map(|it| ErasureNote::Hash(table_note(it)));
+    let of_own = ErasureNote::file(signer, own);
+    Ok(of_later.into_iter().chain([of_own]).collect())
 }
 
 /// The latest edition in force of the table whose name has this hash.
