@@ -4,7 +4,7 @@
 //! and the order of the lines must not change.
 
 use super::lines::{ExportLine, ExportLines, ExportWriter};
-use super::replaced::ReplacedCells;
+use super::replaced::{ReplacedCells, superseded};
 use super::selection::PartSelection;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::{ERASURES_A_LINE, ExportNotice};
@@ -99,6 +99,7 @@ impl ExportPart {
 
         selection.add_context();
         let mut fetched = fetch(client, selection.missing())?;
+        let mut notes = superseded(client, selection.parents())?;
         let mut replaced = ReplacedCells::default();
         for (number, line) in (0..).zip(ExportLines::of_node(spool)) {
             let line = line?;
@@ -106,7 +107,8 @@ impl ExportPart {
             if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
                 replaced.take(envelope, selection.has_line(number));
             } else if matches!(line, ExportLine::Notice(ExportNotice::End(_))) {
-                for notes in replaced.notes().chunks(ERASURES_A_LINE) {
+                notes.extend(replaced.notes());
+                for notes in notes.chunks(ERASURES_A_LINE) {
                     writer.write(ExportLine::Notice(ExportNotice::Erasures(notes.to_vec())))?;
                 }
             }

@@ -1,14 +1,18 @@
 //! Finds the cells in which a filtered export leaves out a claim that had replaced one of its own.
 //!
 //! An edition of format version 5 lists those cells itself. For any other, the export gets the note
-//! that erasing the claim would leave, so that the replaced claim does not count in the copy.
+//! that erasing the claim would leave, so that the replaced claim does not count in the copy. The
+//! same goes for a claim that had superseded its parent.
 
 use api_types::json::parse_envelope;
-use model::RecordBody;
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
 use model::erasure::{ErasureNote, KeyStart};
 use model::record::{CellKey, TableEdition};
+use model::{AgentId, RecordBody, RecordId};
+use serde_json::Value;
 use std::collections::BTreeSet;
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
 
 /// The cells of the selected claims, and the claims that may have replaced them.
 #[derive(Default)]
@@ -57,4 +61,23 @@ impl ReplacedCells {
         let needed = self.left_out.iter().filter(is_needed);
         needed.map(ToString::to_string).collect()
     }
+}
+
+/// The notes for those of the claims in `parents` that the node finds superseded.
+pub(super) fn superseded<'a>(
+    client: &NodeClient,
+    parents: impl Iterator<Item = &'a String>,
+) -> Result<Vec<String>, CommandFailure> {
+    let mut notes = Vec::new();
+    for id in parents {
+        let trace = client.get(&format!("/v1/trace/{id}"), &[])?.taken()?;
+        let text = |path| trace.pointer(path).and_then(Value::as_str);
+        let signer = text("/record/envelope/authors/0").and_then(AgentId::from_hex);
+        if let Some((signer, id)) = signer.zip(RecordId::from_hex(id))
+            && text("/excluded/reason") == Some("superseded")
+        {
+            notes.push(ErasureNote::ended_claim(signer, id).to_string());
+        }
+    }
+    Ok(notes)
 }

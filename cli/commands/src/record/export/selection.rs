@@ -31,6 +31,8 @@ pub(super) struct PartSelection<'a> {
     ids: BTreeSet<RecordId>,
     /// The records that selected ones cite, and that are not selected yet.
     cited: BTreeSet<String>,
+    /// The parents of the claims that are left out.
+    parents: BTreeSet<String>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
     editions: BTreeSet<EditionId>,
     authors: BTreeSet<String>,
@@ -63,6 +65,7 @@ struct ExportedRecord {
     together: Vec<String>,
     pairs: Vec<Vec<String>>,
     source_hash: Option<String>,
+    parent_hash: Option<String>,
     epoch: Option<String>,
     parts: Vec<String>,
     target: Option<String>,
@@ -105,6 +108,7 @@ impl<'a> PartSelection<'a> {
             lines: BTreeSet::new(),
             ids: BTreeSet::new(),
             cited: BTreeSet::new(),
+            parents: BTreeSet::new(),
             editions: BTreeSet::new(),
             authors: BTreeSet::new(),
             predicates: BTreeSet::new(),
@@ -122,6 +126,7 @@ impl<'a> PartSelection<'a> {
         let is_selected = self.passes_filters(&record);
         let is_elsewhere = record.subject.iter().any(|it| !self.covers(it));
         if is_elsewhere || (!is_selected && record.kind == RecordKind::Assertion.as_str()) {
+            self.parents.extend(record.parent_hash);
             return Ok(());
         }
         let parsed = parse_envelope(envelope, None);
@@ -156,6 +161,11 @@ impl<'a> PartSelection<'a> {
     /// The ids of the records that selected ones cite, and that the whole export lacks.
     pub(super) fn missing(&self) -> impl Iterator<Item = &String> {
         self.cited.iter().filter(|id| !self.has_id(id))
+    }
+
+    /// The ids of the selected claims that a left-out claim names as its parent.
+    pub(super) fn parents(&self) -> impl Iterator<Item = &String> {
+        self.parents.iter().filter(|id| self.has_id(id))
     }
 
     pub(super) fn has_line(&self, line: u64) -> bool {
