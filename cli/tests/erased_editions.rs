@@ -429,8 +429,60 @@ fn an_erased_claim_still_supersedes_its_parent() {
     node.run(&format!(
         "assert p://ada phone new --parent {old} --key cat"
     ));
+    let ann = node.json("query p://bob phone");
+    let ann = ann["result"]["answers"][0]["winner"]["authors"][0].as_str();
+    let copy = copy_of(&node, &format!("--agent {}", ann.unwrap()));
+    assert_eq!(table(&copy), "bob,b");
     erase_phone(&node, "ada");
     assert_eq!(table(&node), "bob,b");
+}
+
+#[test]
+fn erasing_a_withdrawn_source_or_a_superseding_epoch_revives_no_claim() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+    id("assert p://kept phone k");
+    let source = id("record add source Gazette");
+    id(&format!("assert p://ada phone a --source {source}"));
+    id(&format!("retract {source}"));
+    let mut erased = vec![source];
+    for (name, erases_new) in [("bob", true), ("cy", false)] {
+        let old = id(&format!("record add epoch old-{name}"));
+        id(&format!("assert p://{name} phone x --epoch {old}"));
+        let new = id(&format!("record add epoch new --supersedes {old}"));
+        erased.push(if erases_new { new } else { old });
+    }
+    let table = |node: &NodeFolder| table_with(node, "--lens epoch_aware:recency");
+    assert_eq!(table(&node), "kept,k");
+    for id in erased {
+        node.run(&format!("record erase {id} --yes"));
+        assert_eq!(table(&node), "kept,k");
+    }
+    assert_eq!(table(&copy_of(&node, "")), "kept,k");
+}
+
+#[test]
+fn a_source_whose_record_is_erased_still_imports_and_prunes() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "");
+    let answer = node.json("query p://ada phone");
+    let source = answer["result"]["answers"][0]["winner"]["source_hash"].as_str();
+    node.run(&format!("record erase {} --yes", source.unwrap()));
+    let said = import(&node, "ada,c", "--prune");
+    assert!(said.contains("erased the record of a source"), "{said}");
+    assert_eq!(table(&node), "ada,c");
+}
+
+#[test]
+fn a_file_that_prunes_most_of_another_files_table_says_so() {
+    let node = NodeFolder::start();
+    prune(&node, "north", "ada,a bob,b cy,c");
+    let said = prune(&node, "south", "cy,c di,d");
+    assert!(said.contains("prunes most of the table north"), "{said}");
+    node.run("import --undo south-1");
+    import(&node, "cy,c di,d", "--prune --edition-of south");
+    assert_eq!(table(&node), "ada,a bob,b cy,c di,d");
 }
 
 #[test]

@@ -393,6 +393,11 @@ impl ImportCommand {
         lock(report)
             .erased_note()
             .inspect(|it| progress.sink.note(it));
+        if lock(report).lacks_source {
+            progress.sink.note(
+                "an operator has erased the record of a source, so its claims come without it",
+            );
+        }
         let mut rulings = RulingChanges::default();
         let result = result.and_then(|()| {
             if !stop.is_asked() {

@@ -7,7 +7,7 @@ use super::compat::journals::{ImportJournal, OwnRecord};
 use super::report::{ImportReport, RefusedLine};
 use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ERASED_SUBJECT_CODE;
-use api_types::json::write_upload_line;
+use api_types::json::{parse_envelope, write_upload_line};
 use common::failure::CommandFailure;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
@@ -104,6 +104,16 @@ struct SignedLine {
     is_counted: bool,
     /// The record's journal entry, if the import signed it.
     own: Option<OwnRecord>,
+}
+
+impl SignedLine {
+    /// Whether this is a source record that the import has made for its claims.
+    fn is_source(&self) -> bool {
+        let (SignedRecord::Text(line), false) = (&self.record, self.is_counted) else {
+            return false;
+        };
+        parse_envelope(line, None).is_ok_and(|it| matches!(it.body(), RecordBody::Source(_)))
+    }
 }
 
 /// A signed record, as the input had it or as the import signed it.
@@ -358,6 +368,12 @@ impl BatchSender<'_> {
                 }
                 Some(LineOutcome::ErasedSubject(subject)) => {
                     report.leave_out(subject);
+                    false
+                }
+                Some(LineOutcome::Refused { code, .. })
+                    if code == "erased" && signed.is_source() =>
+                {
+                    report.lacks_source = true;
                     false
                 }
                 Some(LineOutcome::Refused {

@@ -211,6 +211,11 @@ impl ImportShares {
         heads.next().map_or(name, |it| &it.table)
     }
 
+    /// The path of the imported file, as the history shows it.
+    pub(crate) fn file(&self) -> &str {
+        &self.file
+    }
+
     /// Whether the imported file has the same name as that of `head`, in whichever folder.
     pub(crate) fn has_file_of(&self, head: &TableHead) -> bool {
         Path::new(&self.file).file_name() == Path::new(&head.file).file_name()

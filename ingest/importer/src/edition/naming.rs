@@ -40,8 +40,28 @@ impl ComparedFile {
         }
     }
 
-    /// A warning if the file begins a table, although it may be meant for a stored one.
+    /// A warning if the file's table is guessed, and the guess may be wrong.
     pub(super) fn doubt_about_name(&self, shares: &ImportShares) -> Option<String> {
+        (self.doubt_about_new_table(shares)).or_else(|| self.doubt_about_pruned_table(shares))
+    }
+
+    /// Warns if a file prunes most of a table that came from another file.
+    fn doubt_about_pruned_table(&self, shares: &ImportShares) -> Option<String> {
+        let head = self.heads(shares).find(|it| it.table == self.table)?;
+        let pruned = self.sources.values().map(|it| it.dropped.len() as u64);
+        let is_guessed = self.options.table.is_none() && head.file != shares.file();
+        let is_most = pruned.sum::<u64>() > self.repeated_cells - self.foreign_cells;
+        (is_guessed && is_most && !self.options.is_merged).then(|| {
+            format!(
+                "the file prunes most of the table {}, which came from {}. If it is a table of its \
+                 own, undo this import, and repeat it with --edition-of and a new name",
+                head.table, head.file
+            )
+        })
+    }
+
+    /// Warns if the file begins a table, although it may be meant for a stored one.
+    fn doubt_about_new_table(&self, shares: &ImportShares) -> Option<String> {
         let stored = BTreeSet::from_iter(self.heads(shares).map(|it| it.table.as_str()));
         let is_doubtful = self.repeated_cells > 0 || self.summary.of_other_tables > 0;
         let name = self.table.as_str();
