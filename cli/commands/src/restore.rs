@@ -193,9 +193,12 @@ fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
              the first one before clients reach it: `stemedb key add operators --root`"
                 .to_owned(),
         ),
-        Some((0, _)) => (
+        Some((0, at_ms)) => (
             TextTone::Dim,
-            "the new node is open, as its cluster was: there were no access keys".to_owned(),
+            format!(
+                "the new node is open, as its cluster was at {}, when it had no access keys",
+                time(at_ms)
+            ),
         ),
         Some((count, at_ms)) => (
             TextTone::Good,

@@ -164,6 +164,18 @@ pub(crate) fn successors(chosen: &ChosenBackups, found: &[FoundBackup]) -> Vec<F
     later.flatten().cloned().collect()
 }
 
+/// The newest backups in `found` of the chosen cluster's nodes, unless they are chosen themselves.
+pub(crate) fn later_backups(chosen: &ChosenBackups, found: &[FoundBackup]) -> Vec<FoundBackup> {
+    let is_later =
+        |newest: &&FoundBackup| match chosen.backups.iter().find(|it| it.node == newest.node) {
+            Some(named) => named.name < newest.name,
+            None => {
+                cluster_of(newest, found).is_some_and(|it| chosen.cluster.as_deref() == Some(it))
+            }
+        };
+    found.iter().filter(is_later).cloned().collect()
+}
+
 fn by_cluster(found: &[FoundBackup]) -> BTreeMap<Option<&str>, Vec<&FoundBackup>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for backup in found {

@@ -40,7 +40,7 @@ pub(crate) struct BackupReading {
     pub(crate) gaps: Vec<BackupGap>,
     /// The objects of the members' chosen snapshots that cannot be read.
     pub(crate) unreadable: Vec<RepositoryError>,
-    /// One message for each older backup that cannot be read.
+    /// One message for each older or later backup that cannot be read.
     pub(crate) left_out: Vec<String>,
     /// The number of pieces that were read.
     pub(crate) pieces: u64,
@@ -235,7 +235,7 @@ impl BackupReader<'_> {
     fn leave_out(&mut self, node: &str, name: &str, faults: &[RepositoryError]) {
         let left_out = |fault: &RepositoryError| {
             format!(
-                "a part of the older backup {node}/{name} was left out: {}",
+                "a part of the further backup {node}/{name} was left out: {}",
                 chain(fault)
             )
         };

@@ -144,18 +144,7 @@ async fn select_named(
         named.push(backup.ok_or_else(unknown)?);
     }
     let mut chosen = choice::accept(named, found).map_err(NodeFailure::Refused)?;
-    let mut clusters = choice::all_clusters(found).into_iter();
-    let own = clusters.find(|it| it.cluster.is_some() && it.cluster == chosen.cluster);
-    let mut later = Vec::new();
-    for newest in found {
-        match chosen.backups.iter().find(|it| it.node == newest.node) {
-            Some(named) if named.name < newest.name => later.push(newest.clone()),
-            None if (own.iter().flat_map(|it| &it.backups)).any(|it| it.node == newest.node) => {
-                later.push(newest.clone());
-            }
-            Some(_) | None => {}
-        }
-    }
+    let later = choice::later_backups(&chosen, found);
     let newest = choice::accept([chosen.backups.clone(), later.clone()].concat(), found);
     if let Ok(newest) = newest {
         copy_access_keys(&newest, &mut chosen);
