@@ -186,6 +186,9 @@ fn a_difference_where_all_other_matches_agree_is_doubtful() {
         (&done["joined_rows"], &done["doubtful_pairs"]),
         (&json!([29, 29]), &json!(1))
     );
+    // A plan of release 0.3.0 keeps the joins that it had.
+    edit(&node, "merged.toml", "keys_by_time_and_case = true\n", "");
+    assert_eq!(node.json("merge")["joined_rows"], json!([30, 30]));
 }
 
 #[test]
@@ -356,6 +359,22 @@ fn a_look_up_follows_decisions_and_joins_and_copies_nothing() {
     node.run("decide merged://customers/C1 name Aspen --reason renamed");
     node.run("merge");
     assert_eq!(read(&node, "merged.csv").matches("Aspen").count(), 12);
+}
+
+#[test]
+fn a_customer_whom_a_person_joins_to_one_order_is_still_looked_up_by_the_others() {
+    let node = with_orders();
+    edit(&node, "orders.csv", "\n0,C0,E0\n", "\n0,,E0\n");
+    edit(&node, "orders.csv", "\n5,C1,E5\n", "\n5,C1,\n");
+    node.run("merge orders.csv customers.csv");
+    node.run("alias add merged://customers/C1 merged://orders/0");
+    let done = node.json("merge");
+    assert_eq!(done["files"][1]["claims"]["created"], 0, "{done}");
+    assert_eq!(row(&node, "orders/0"), format!("0,C1,E0,{}", firm(1)));
+    assert_eq!(row(&node, "orders/5"), format!("5,C1,,{}", firm(1)));
+    node.run("decide merged://customers/C1 name Aspen --reason renamed");
+    node.run("merge");
+    assert_eq!(read(&node, "merged.csv").matches("Aspen").count(), 7);
 }
 
 #[test]

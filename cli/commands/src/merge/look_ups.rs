@@ -1,5 +1,6 @@
 //! Shows each row that others look up within those rows, as a customer within her orders. No I/O.
 
+use merging::LookedUpRows;
 use std::collections::{BTreeMap, BTreeSet};
 use tabular::{RowCell, RowColumn};
 
@@ -23,20 +24,25 @@ pub(super) fn subject_of(row: &[RowCell]) -> &str {
 /// `links` are the columns by which rows are looked up. Their values differ only in spelling.
 pub(super) fn fill(
     rows: &[Vec<RowCell>],
-    looked_up: &BTreeMap<&str, BTreeSet<&str>>,
+    looked_up: &LookedUpRows<'_>,
     columns: &[RowColumn],
     links: &BTreeSet<&str>,
 ) -> FilledRows {
-    let targets = BTreeSet::from_iter(looked_up.values().flatten().copied());
-    let (targets, own): (Vec<_>, Vec<_>) =
-        rows.iter().partition(|it| targets.contains(subject_of(it)));
-    let targets = BTreeMap::from_iter(targets.into_iter().map(|it| (subject_of(it), it)));
+    let ids = BTreeSet::from_iter(looked_up.by_host.values().flatten().copied());
+    let targets = rows.iter().filter(|it| ids.contains(subject_of(it)));
+    let targets = BTreeMap::from_iter(targets.map(|it| (subject_of(it), it)));
+    let is_shown = |id: &str| !ids.contains(id) || looked_up.own_columns.contains_key(id);
     let mut hidden = BTreeMap::new();
-    let filled = own.into_iter().map(|row| {
+    let own = rows.iter().filter(|it| is_shown(subject_of(it)));
+    let filled = own.map(|row| {
         let mut filled = row.clone();
-        let subjects = looked_up.get(subject_of(row)).into_iter().flatten();
-        for target in subjects.filter_map(|it| targets.get(it)) {
+        let subjects = looked_up.by_host.get(subject_of(row)).into_iter().flatten();
+        for (id, target) in subjects.filter_map(|it| targets.get_key_value(it)) {
+            let withheld = looked_up.own_columns.get(id);
             for ((cell, value), column) in filled.iter_mut().zip(*target).zip(columns).skip(1) {
+                if withheld.is_some_and(|it| it.contains(&column.name)) {
+                    continue;
+                }
                 if *cell == RowCell::MISSING {
                     cell.clone_from(value);
                 } else if *value != RowCell::MISSING

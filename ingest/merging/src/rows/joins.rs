@@ -28,6 +28,16 @@ pub(super) struct RowGroups<'a> {
     by_merge: JoinedNames,
 }
 
+/// The rows that are stored once, and shown in the rows that look them up.
+#[derive(Debug, Default)]
+pub(crate) struct RowReferences {
+    /// Maps each looked-up subject to the subjects that refer to it.
+    pub(crate) hosts: BTreeMap<String, Vec<String>>,
+    /// Maps each looked-up subject that is also joined to a row of its own, as a customer may be to
+    /// one order, to that row's columns.
+    pub(crate) joined_columns: BTreeMap<String, BTreeSet<String>>,
+}
+
 impl<'a> RowGroups<'a> {
     /// Joins the pairs, which come best first. Two values of the shared key are never joined.
     pub(super) fn of(
@@ -61,10 +71,7 @@ impl<'a> RowGroups<'a> {
 
     /// Whether a subject is built from the shared key.
     pub(super) fn is_keyed(&self, subject: &str) -> bool {
-        let files = self.subjects.0.get(subject).into_iter().flatten();
-        files
-            .filter_map(|it| self.files.get(*it))
-            .any(|it| it.is_keyed)
+        self.files_of(subject).any(|it| it.is_keyed)
     }
 
     /// Decides under which rows the looked-up rows are stored. Returns the hosts of each subject
@@ -137,29 +144,46 @@ impl<'a> RowGroups<'a> {
         hosts
     }
 
-    /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them:
-    /// those whose whole row has moved, and has no periods.
+    /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them.
+    /// Their row must have no periods, and its members that stay must have other columns, which
+    /// `columns` gives their preferred names.
     pub(super) fn take_references(
         &self,
         hosts: &mut BTreeMap<String, Vec<String>>,
-    ) -> BTreeMap<String, Vec<String>> {
-        let stays = |subject: &String| hosts.get(subject).is_none_or(|all| all.contains(subject));
+        columns: &JoinedNames,
+    ) -> RowReferences {
+        let looked_up = BTreeSet::from_iter(hosts.keys().map(|it| self.root(it).to_owned()));
         let mut copied = BTreeSet::new();
-        for (subject, files) in self.subjects.0.iter().filter(|_| !hosts.is_empty()) {
-            let own = hosts
-                .get(*subject)
-                .filter(|all| !all.iter().any(|it| it == subject));
-            let has_periods = files
-                .iter()
-                .filter_map(|it| self.files.get(*it))
-                .any(|it| it.has_periods);
-            if has_periods || !own.is_some_and(|all| all.iter().all(stays)) {
-                copied.insert(self.root(subject));
+        let mut staying = BTreeMap::<_, BTreeSet<_>>::new();
+        for subject in self.subjects.0.keys().filter(|_| !looked_up.is_empty()) {
+            let root = self.root(subject);
+            for file in self.files_of(subject).filter(|_| looked_up.contains(root)) {
+                copied.extend(file.has_periods.then_some(root));
+                if !hosts.contains_key(*subject) {
+                    let names = file.predicates.iter().map(|it| columns.root(it).to_owned());
+                    staying.entry(root).or_default().extend(names);
+                }
             }
         }
-        hosts
-            .extract_if(.., |subject, _| !copied.contains(self.root(subject)))
-            .collect()
+        let stays = |subject: &String| hosts.get(subject).is_none_or(|all| all.contains(subject));
+        for subject in self.subjects.0.keys().filter(|it| hosts.contains_key(**it)) {
+            let root = self.root(subject);
+            let others = staying.get(root);
+            let shares_column = self.files_of(subject).any(|file| {
+                let mut own = file.predicates.iter().filter(|it| !file.is_link(it));
+                others.is_some_and(|all| own.any(|it| all.contains(columns.root(it))))
+            });
+            if shares_column || !hosts.get(*subject).into_iter().flatten().all(stays) {
+                copied.insert(root);
+            }
+        }
+        let referring = hosts.extract_if(.., |subject, _| !copied.contains(self.root(subject)));
+        let hosts = BTreeMap::from_iter(referring);
+        let joined = |it: &String| Some((it.clone(), staying.get(self.root(it))?.clone()));
+        RowReferences {
+            joined_columns: hosts.keys().filter_map(joined).collect(),
+            hosts,
+        }
     }
 
     /// The number of subjects that several files state.
@@ -210,6 +234,12 @@ impl<'a> RowGroups<'a> {
             }));
         }
         (aliases, kept)
+    }
+
+    /// The files that state `subject`.
+    fn files_of(&self, subject: &str) -> impl Iterator<Item = &SourceRows> {
+        let files = self.subjects.0.get(subject).into_iter().flatten();
+        files.filter_map(|it| self.files.get(*it))
     }
 
     /// One subject that stands for the whole group of `subject`.

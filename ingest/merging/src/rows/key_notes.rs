@@ -1,12 +1,10 @@
 //! Tells why keys that look alike have joined no rows, or join them only now. No I/O.
 
 use super::identity::EarlierRows;
-use super::key_reading::{key_parts, with_plain_day};
 use super::shared_key::KeyCase;
 use super::source::SourceRows;
 use crate::plan::MergeSettings;
 use common::text::counted;
-use dates::DateOrder;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The notes on the keys that files share, once these are spelled out.
@@ -16,29 +14,9 @@ pub(super) fn on_shared_keys(files: &[SourceRows], settings: &MergeSettings) -> 
     if !settings.keys_by_time_and_case || !is_joined {
         return Vec::new();
     }
-    let mut notes = on_days(keyed().map(|it| (it, key_parts(it))));
+    let mut notes = Vec::from_iter(keyed().filter_map(|it| it.day_note.clone()));
     notes.extend(keyed().find_map(|it| on_twins(it, settings)));
     notes
-}
-
-/// Names the files whose keys, given by their parts, may have the day or the month first. Such keys
-/// match only the same text in files that show no order either.
-pub(super) fn on_days<'f, Parts: Iterator<Item = &'f str>>(
-    files: impl Iterator<Item = (&'f SourceRows, Parts)>,
-) -> Vec<String> {
-    let is_open = |part: &&str| with_plain_day(part, Some(DateOrder::Dmy)).is_some();
-    let open = Vec::from_iter(files.map(|(file, mut parts)| (file, parts.find(is_open))));
-    if open.iter().all(|(_, part)| part.is_some()) {
-        return Vec::new();
-    }
-    let note = |(file, part): (&SourceRows, Option<&str>)| {
-        Some(format!(
-            "{}: keys like {:?} are mere text until the plan's `date_order` is \"dmy\" or \"mdy\"",
-            file.source,
-            part?.replace("%2F", "/")
-        ))
-    };
-    open.into_iter().filter_map(note).collect()
 }
 
 /// The note on the ids that look up no row, since their file also spells them in another way.

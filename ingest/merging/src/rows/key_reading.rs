@@ -6,10 +6,28 @@ use crate::profile::cells::HeldValue;
 use dates::{DateOrder, ReadDay};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// How the days in the keys of one file are read.
+pub(super) struct DayReading {
+    pub(super) order: Option<DateOrder>,
+    /// Tells the user if the order is a guess, or its lack keeps rows apart.
+    pub(super) note: Option<String>,
+}
+
+/// The evidence that one file has for the order of day and month in its keys.
+struct ShownDays<'f> {
+    file: &'f SourceRows,
+    orders: Vec<DateOrder>,
+    /// The first key that has two readings.
+    open_key: Option<&'f str>,
+}
+
 /// Gives each such shared key a spelling that has one meaning.
 pub(super) fn spell_out(files: &mut [SourceRows]) {
-    for file in files.iter_mut().filter(|it| it.shares_subjects) {
-        let order = date_order(file, key_parts(file));
+    let keyed = files.iter().filter(|it| it.shares_subjects);
+    let readings = day_readings(keyed.map(|it| (it, key_parts(it))));
+    let keyed = files.iter_mut().filter(|it| it.shares_subjects);
+    for (file, DayReading { order, note }) in keyed.zip(readings) {
+        file.day_note = note;
         let spelled =
             |it: &SourceThing| spelled_out(it, file, order).map(|new| (it.key.clone(), new));
         let mut spellings = BTreeMap::from_iter(file.things.iter().filter_map(spelled));
@@ -32,23 +50,79 @@ pub(super) fn spell_out(files: &mut [SourceRows]) {
     }
 }
 
-/// The order of day and month in a file's `keys`: that of its plan, or else the one that they show,
-/// or else that of its other dates. `None` if they show both.
-pub(super) fn date_order<'f>(
-    file: &SourceRows,
-    keys: impl Iterator<Item = &'f str>,
-) -> Option<DateOrder> {
-    file.planned_order.or_else(|| {
-        let mut shown = keys.filter_map(order_of);
-        match shown.next() {
-            Some(first) => shown.all(|it| it == first).then_some(first),
-            None => file.date_order,
+/// Decides the order of day and month for each of the files that are joined by the given keys. It
+/// is that of the plan, or else the one that the keys show, or else that of the file's other dates.
+/// A file that shows none follows the others, if they agree.
+pub(super) fn day_readings<'f, Keys: Iterator<Item = &'f str>>(
+    files: impl Iterator<Item = (&'f SourceRows, Keys)>,
+) -> Vec<DayReading> {
+    let shown = Vec::from_iter(files.map(|(file, keys)| ShownDays::of(file, keys)));
+    let mut models = shown
+        .iter()
+        .filter(|it| it.open_key.is_some() && !it.orders.is_empty());
+    let model = models
+        .next()
+        .filter(|first| models.all(|it| it.orders == first.orders));
+    let model = model.and_then(|it| Some((&it.file.source, it.order()?)));
+    let are_all_open = shown.iter().all(ShownDays::is_open);
+    let reading = |own: &ShownDays<'_>| {
+        let model = model.filter(|_| own.orders.is_empty());
+        let note = own.open_key.filter(|_| own.is_open() && !are_all_open);
+        let note = note.map(|key| {
+            let reading = match model {
+                Some((source, _)) => format!("are read like those of {source}"),
+                None => "are mere text".to_owned(),
+            };
+            format!(
+                "{}: keys like {:?} {reading} until the plan's `date_order` is \"dmy\" or \"mdy\"",
+                own.file.source,
+                key.replace("%2F", "/")
+            )
+        });
+        let order = own.order().or(model.map(|(_, order)| order));
+        DayReading { order, note }
+    };
+    shown.iter().map(reading).collect()
+}
+
+impl<'f> ShownDays<'f> {
+    fn of(file: &'f SourceRows, keys: impl Iterator<Item = &'f str>) -> Self {
+        let mut orders = Vec::new();
+        let mut open_key = None;
+        for key in keys {
+            match order_of(key) {
+                Some(order) if !orders.contains(&order) => orders.push(order),
+                Some(_) => {}
+                None if open_key.is_some() => {}
+                None => open_key = with_plain_day(key, Some(DateOrder::Dmy)).map(|_| key),
+            }
         }
-    })
+        if file.planned_order.is_some() || orders.is_empty() {
+            orders = Vec::from_iter(file.planned_order.or(file.date_order));
+        }
+        Self {
+            file,
+            orders,
+            open_key,
+        }
+    }
+
+    /// The order, unless the file shows none or both.
+    fn order(&self) -> Option<DateOrder> {
+        self.orders
+            .first()
+            .copied()
+            .filter(|_| self.orders.len() == 1)
+    }
+
+    /// Whether the file has keys whose meaning it does not show.
+    fn is_open(&self) -> bool {
+        self.open_key.is_some() && self.order().is_none()
+    }
 }
 
 /// The texts of the cells from which a file's keys are made.
-pub(super) fn key_parts(file: &SourceRows) -> impl Iterator<Item = &str> {
+fn key_parts(file: &SourceRows) -> impl Iterator<Item = &str> {
     file.things.iter().flat_map(|it| parts_of(it, file))
 }
 

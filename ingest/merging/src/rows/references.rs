@@ -3,10 +3,10 @@
 //! Those columns alone decide between the two files, since their rows describe different kinds of
 //! things, and any other likeness is chance.
 
-use super::key_reading::{date_order, with_plain_day};
+use super::KnownRows;
+use super::key_reading::{DayReading, day_readings, with_plain_day};
 use super::shared_key::KeyCase;
 use super::source::{SourceRows, SourceThing};
-use super::{KnownRows, key_notes};
 use crate::aliases::{AliasKind, names};
 use crate::plan::MergeSettings;
 use matching::{ProposedAlias, StatedValue};
@@ -70,10 +70,7 @@ impl PlannedLookUps {
                     sides.push(FileIds { file, ids });
                 }
             }
-            spell_out_days(&mut sides);
-            this.notes.extend(key_notes::on_days(
-                sides.iter().map(|it| (it.file, it.parts())),
-            ));
+            this.notes.extend(spell_out_days(&mut sides));
             let rows = RowsById::of(sides.remove(0), settings);
             for side in sides {
                 this.look_up(&side.ids, &rows, predicates, known);
@@ -185,15 +182,19 @@ impl<'f> RowsById<'f> {
 }
 
 /// Writes the days in the ids with their years first, where their files decide what they mean.
-fn spell_out_days(sides: &mut [FileIds<'_>]) {
-    for side in sides {
-        let order = date_order(side.file, side.parts());
+/// Returns the notes on the other files.
+fn spell_out_days(sides: &mut [FileIds<'_>]) -> Vec<String> {
+    let readings = day_readings(sides.iter().map(|it| (it.file, it.parts())));
+    let mut notes = Vec::new();
+    for (side, DayReading { order, note }) in sides.iter_mut().zip(readings) {
+        notes.extend(note);
         for part in side.ids.iter_mut().flat_map(|(id, _)| id) {
             if let Some(plain) = with_plain_day(part, order) {
                 *part = plain;
             }
         }
     }
+    notes
 }
 
 /// Whether a file has ids under `predicates`, and they do not name its own rows.

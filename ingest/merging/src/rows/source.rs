@@ -21,6 +21,8 @@ pub(crate) struct SourceRows {
     /// Whether other files may state the same subjects: the file is keyed, or the plan gives
     /// another file the same prefix.
     pub(crate) shares_subjects: bool,
+    /// The predicates of all cells.
+    pub(crate) predicates: BTreeSet<String>,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
     /// The predicate of each of those columns that has one, in the order of the key.
@@ -29,6 +31,8 @@ pub(crate) struct SourceRows {
     pub(crate) planned_order: Option<DateOrder>,
     /// That order, or the one that the file's dates show.
     pub(crate) date_order: Option<DateOrder>,
+    /// Says how the days in the keys are read, if the file does not show that.
+    pub(crate) day_note: Option<String>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
     /// Whether the keys are the numbers of the rows, and so say nothing about a row.
@@ -105,15 +109,23 @@ impl SourceRows {
         for thing in things.iter_mut().filter(|_| file.place.row_numbers) {
             mapping.subject.as_str().clone_into(&mut thing.written_key);
         }
+        let mut predicates = BTreeSet::new();
+        for cell in things.iter().flat_map(|it| &it.cells) {
+            if !predicates.contains(&*cell.predicate) {
+                predicates.insert(cell.predicate.to_string());
+            }
+        }
         Self {
             source: file.source().to_owned(),
             prefix: mapping.subject.prefix().to_owned(),
             is_keyed,
             shares_subjects: is_keyed,
+            predicates,
             key_predicates: BTreeSet::new(),
             key_parts: Vec::new(),
             planned_order: mapping.date_order,
             date_order: None,
+            day_note: None,
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
             has_row_numbers: file.place.row_numbers,
             has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),
@@ -127,6 +139,11 @@ impl SourceRows {
 
     pub(crate) fn lacks_key(&self, thing: &SourceThing) -> bool {
         self.keyless_subject.as_ref() == Some(&thing.written_key)
+    }
+
+    /// Whether other files may refer to these rows by `predicate`.
+    pub(crate) fn is_link(&self, predicate: &String) -> bool {
+        self.key_predicates.contains(predicate) || self.looked_up_by.contains(predicate)
     }
 
     /// The number of things that have each key.

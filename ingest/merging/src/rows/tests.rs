@@ -187,7 +187,7 @@ fn keys_that_stay_apart_by_a_rule_are_named() {
     for (one, other, note) in [
         (
             "k,x\n01/02/2026 10:00,1\n",
-            "k,y\n01/02/2026 10:00,7\n01/13/2026 10:00,8\n",
+            "k,y\n2026-01-02 10:00,7\n2026-02-01 10:00,8\n",
             "a: keys like \"01/02/2026 10:00\" are mere text until",
         ),
         (
@@ -210,6 +210,20 @@ fn keys_that_stay_apart_by_a_rule_are_named() {
         let matched = PlanFolder::on("k").merge(&files, &mut KnownRows::default());
         assert_ne!(id(&matched, "a", 1), id(&matched, "b", 1), "{one}");
         assert!(matched.key_notes.concat().starts_with(note), "{one}");
+    }
+}
+
+#[test]
+fn a_file_that_shows_no_order_of_days_follows_the_other_until_it_shows_its_own() {
+    let folder = PlanFolder::on("k");
+    let known = &mut KnownRows::default();
+    let day_first = "k,x\n01/02/2026 10:00,1\n02/01/2026 10:00,2\n13/01/2026 10:00,3\n";
+    for (more, partner) in [("", 1), ("01/14/2026 10:00,8\n", 2)] {
+        let other = format!("k,y\n01/02/2026 10:00,7\n{more}");
+        let matched = folder.merge(&[("a.csv", day_first), ("b.csv", &other)], known);
+        assert_eq!(id(&matched, "b", 1), id(&matched, "a", partner));
+        let notes = matched.key_notes.concat();
+        assert_eq!(notes.contains("read like those of a"), more.is_empty());
     }
 }
 
@@ -770,7 +784,7 @@ fn an_order_and_its_customer_each_keep_their_column_of_one_name() {
         assert_eq!(matched.outcome.doubtful, 0);
         assert!(plan.guesses.concat().contains("looked up by customer_id"));
         assert_eq!(id(&matched, "customers", 1), id(&matched, "orders", 1));
-        assert!(Vec::from_iter(matched.references.values().map(Vec::len)) == [3; 10]);
+        assert!(Vec::from_iter(matched.references.hosts.values().map(Vec::len)) == [3; 10]);
     }
 }
 
@@ -837,13 +851,12 @@ fn a_copy_follows_a_confirmed_pair_unless_a_person_gave_it_a_partner() {
             to: format!("merged://{to}"),
         });
         let matched = PlanFolder::on("").plan(&files).unwrap().match_rows(known);
-        matched.files[1].things[0].stored_under().to_vec()
+        let places = crosswalk(&matched, &[0, 1, 2]);
+        let of_oak = places.lines().filter_map(|it| it.strip_prefix("b | 1 | "));
+        Vec::from_iter(of_oak).join(" ")
     };
-    assert_eq!(
-        places_of_oak("b/Oak", "a/Ann"),
-        ["merged://a/Ann~2", "merged://b/Oak"]
-    );
-    assert_eq!(places_of_oak("b/Rye", "a/Ann~2"), ["merged://b/Oak"]);
+    assert_eq!(places_of_oak("b/Oak", "a/Ann"), "a/Ann~2 b/Oak");
+    assert_eq!(places_of_oak("b/Rye", "a/Ann~2"), "b/Oak");
 }
 
 #[test]
