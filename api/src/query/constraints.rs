@@ -2,7 +2,8 @@
 //! its ancestors.
 //!
 //! A subject's parent is the subject without its last `/`-separated part, up to the scheme. The
-//! ancestors of `geo://country/BO` are `geo://country` and `geo://`; `Tesla_Inc` has none.
+//! ancestors of `geo://country/BO` are `geo://country` and `geo://`; `Tesla_Inc` has none. An
+//! ancestor may also be written with its slash, as in `geo://country/`.
 
 use super::{ConstraintsQuery, QueryParameters, declared, follows_aliases, plan, refuse};
 use crate::database::{QueryPlan, QuestionSelection};
@@ -12,7 +13,7 @@ use model::lens::{Lens, Rule};
 use model::record::{Predicate, Subject};
 use std::num::NonZeroUsize;
 
-/// The maximum number of subjects queried for one context, including its ancestors.
+/// The maximum number of levels queried for one context, including its own.
 const SUBJECTS_MAX: usize = 32;
 /// The lens for constraints. It is epoch-aware, so that rules of a superseded epoch bind no agent.
 pub(crate) const CONSTRAINTS_LENS: Lens = Lens {
@@ -57,7 +58,7 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
         )
     })?;
     let subjects = with_above(&context);
-    if subjects.len() > SUBJECTS_MAX {
+    if path_ends(context.as_str()).count() >= SUBJECTS_MAX {
         return Err(refuse(
             RefusalCode::TooDeep,
             "context",
@@ -101,31 +102,36 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
 /// Returns the subject and its ancestors, nearest first.
 fn with_above(subject: &Subject) -> Vec<Subject> {
     let text = subject.as_str();
-    let scheme = text.find("://").map_or(0, |colon| colon + 3);
-    let cuts = text
-        .char_indices()
-        .rev()
-        .filter(|(at, character)| *character == '/' && *at >= scheme)
-        .map(|(at, _)| at);
-    let above = cuts
-        .chain([scheme])
-        .filter_map(|end| Subject::new(text.get(..end)?).ok());
+    let with_slash = |end: usize| text.get(end..)?.starts_with('/').then_some(end + 1);
+    let ends = path_ends(text).flat_map(|end| with_slash(end).into_iter().chain([end]));
+    let above = ends.filter_map(|end| Subject::new(text.get(..end)?).ok());
     let mut subjects: Vec<_> = std::iter::once(subject.clone()).chain(above).collect();
     subjects.dedup();
     subjects
 }
 
+/// Yields the length of each ancestor of a subject, the longest first.
+fn path_ends(subject: &str) -> impl Iterator<Item = usize> {
+    let scheme = subject.find("://").map_or(0, |colon| colon + 3);
+    let slashes = subject.rmatch_indices('/').map(|(at, _)| at);
+    let ends = slashes.filter(move |at| *at > scheme).chain([scheme]);
+    ends.filter(|end| *end > 0)
+}
+
 #[test]
 fn above_a_subject_stand_its_parts_and_its_scheme() {
     for (subject, above) in [
-        ("geo://country/BO", vec!["geo://country", "geo://"]),
+        (
+            "geo://country/BO",
+            vec!["geo://country/", "geo://country", "geo://"],
+        ),
         (
             "rfc://7519/exp/",
-            vec!["rfc://7519/exp", "rfc://7519", "rfc://"],
+            vec!["rfc://7519/exp", "rfc://7519/", "rfc://7519", "rfc://"],
         ),
         ("geo://", vec![]),
-        ("a:///é", vec!["a://"]),
-        ("org/team", vec!["org"]),
+        ("a:///é", vec!["a:///", "a://"]),
+        ("org/team", vec!["org/", "org"]),
         ("/etc", vec![]),
         ("Tesla_Inc", vec![]),
     ] {
@@ -173,7 +179,7 @@ fn two_questions_a_subject_are_asked_under_the_terms_of_the_request() {
     );
     let deep =
         |parts: usize| constraints(Some(&format!("context=a://{}", vec!["x"; parts].join("/"))));
-    assert_eq!(deep(31).unwrap().others.len(), 63);
+    assert_eq!(deep(31).unwrap().others.len(), 123);
     for wrong in [
         deep(32),
         constraints(None),
