@@ -7,6 +7,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
+/// How much of a response the kernel holds unsent. By default that grows to megabytes, and a write
+/// then waits until a third has left, so that a slow client would look as if it had stalled.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 256 << 10;
+
 /// The real network, using the operating system's TCP and UDP sockets.
 #[derive(Clone, Copy, Debug)]
 pub struct MachineNetwork;
@@ -71,6 +76,8 @@ impl StreamListener for TcpListener {
                 ));
             }
             stream.set_nodelay(true)?;
+            #[cfg(target_os = "linux")]
+            socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
             Ok((ByteStream::new(stream), from))
         })
     }
@@ -92,4 +99,19 @@ impl DatagramSocket for UdpSocket {
     fn local_address(&self) -> io::Result<SocketAddr> {
         self.local_addr()
     }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_kernel_keeps_little_of_what_a_client_has_not_read() {
+    use tokio::io::AsyncWriteExt as _;
+    let mut listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let _client = TcpStream::connect(listener.local_addr().unwrap()).await;
+    let (mut stream, _) = StreamListener::accept(&mut listener).await.unwrap();
+    let mut written = 0;
+    let stall = std::time::Duration::from_millis(100);
+    while let Ok(count) = tokio::time::timeout(stall, stream.write(&[0; 16_384])).await {
+        written += count.unwrap();
+    }
+    assert!(written < 4 * UNSENT_BYTES_MAX as usize, "{written}");
 }
