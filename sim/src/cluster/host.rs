@@ -6,10 +6,10 @@ use super::stall::stall;
 use crate::chance::SimRng;
 use crate::world::{HostEnvironment, NetworkCuts};
 use ::cluster::control::VersionRange;
+use ::host::chain;
 use node::cluster_key::ClusterKeyFile;
 use node::serve::RunningNode;
 use node::settings::{SeedAddresses, Settings, ZoneName};
-use std::error::Error;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -259,11 +259,4 @@ impl SimHost {
     fn state(&self) -> MutexGuard<'_, HostState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// An error and its causes in one line.
-fn chain(error: &dyn Error) -> String {
-    let causes =
-        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string);
-    causes.collect::<Vec<_>>().join(": ")
 }
