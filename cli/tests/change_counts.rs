@@ -99,6 +99,23 @@ fn an_alias_of_predicates_changes_answers() {
 }
 
 #[test]
+fn unlinking_a_key_changes_the_answers_that_its_claims_had_replaced() {
+    let node = NodeFolder::start();
+    node.write("a.csv", "id,is\n1,old\n");
+    let import = "import a.csv --subject s://{id} --header 1 --source Office";
+    node.run(&format!("{import} --confidence 0.9 --key-dir one"));
+    node.run("identity join Office --key-dir two");
+    let second = node.json("identity show Office --key-dir two")["agent_id"].clone();
+    let second = second.as_str().unwrap();
+    node.run(&format!("identity link {second} --key-dir one"));
+    node.run("assert s://1 is new --key Office --key-dir two --confidence 0.2");
+    let from = now(&node);
+    node.run(&format!("identity unlink {second} --key-dir one"));
+    let terms = "prefix=s://&lens=confidence";
+    assert_eq!(listed_count(&node, &from, terms), [0, 1, 0]);
+}
+
+#[test]
 fn votes_change_answers_under_a_lens_that_counts_them() {
     let node = NodeFolder::start();
     node.add_curator();
