@@ -449,6 +449,7 @@ async function startService(context, refusals = []) {
     const refusal = refusals.find(({ longer_than = 0, times = Infinity }) =>
       text.length > longer_than && service.texts.length <= times
     );
+    if (refusal?.status === 1) return request.socket.destroy();
     response.statusCode = refusal?.status ?? service.status;
     if (refusal?.retry_after) response.setHeader("retry-after", refusal.retry_after);
     response.end(refusal?.says ?? JSON.stringify({ data: [{ embedding: await embed(text) }] }));
@@ -503,6 +504,8 @@ test("a prefix covers whole segments in every call", async (context) => {
   assert.equal((await subjects(bob.table("a://1"))).length, 2);
   assert.equal((await bob.count("a://ada")).rows, 1);
   assert.match(warnings.join(), /any name that begins with a:..ada/);
+  await bob.say("order:12", "is", "open");
+  assert.equal((await bob.count("order:1")).rows, 0);
   for (const call of ["known", "table", "count", "contested", "feed"]) {
     await assert.rejects(subjects(bob[call](undefined)), /prefix/);
   }

@@ -787,8 +787,8 @@ export class Memory {
       return true;
     }
     // A number is a whole id even if nothing is stored on it, unless it begins a date.
-    const beginsDate = /\/\d{4}$/.test(prefix) && await this.#exists({ prefix: `${prefix}-` });
-    const isId = /\/\d+$/.test(prefix) && !beginsDate;
+    const beginsDate = /[/:]\d{4}$/.test(prefix) && await this.#exists({ prefix: `${prefix}-` });
+    const isId = /(\/|^[^/]*:)\d+$/.test(prefix) && !beginsDate;
     if (isId && await this.#exists({ prefix })) {
       this.#warn(`there is no subject ${prefix}: longer numbers match only with \`partial: true\``);
     } else if (!isId && !/[-_.]$/.test(prefix)) {
@@ -824,7 +824,9 @@ export class Memory {
     const question = { subject: operands.subject, predicate: operands.predicate, valid_at };
     const [answer] = await this.#nodes.page("/v1/query", question).then(answersOf).catch(() => []);
     const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance]));
-    for (const { claim } of answer?.excluded ?? []) stances.set(claim.id, "opposing");
+    for (const { claim, reason } of answer?.excluded ?? []) {
+      stances.set(claim.id, reason === "repeated" ? reason : "opposing");
+    }
     const isListed = ids.every((id) => stances.has(id));
     const holds = isListed ? ids.every((id) => stances.get(id) !== "opposing") : undefined;
     return { id: ids[0], ids, received_at, ...ack && { ack }, holds, answer };
@@ -1383,7 +1385,9 @@ class Nodes {
         for await (const line of linesOf(response, watch)) {
           if (signal?.aborted) return;
           const item = JSON.parse(line);
-          [attempt, terms.from] = [0, item.cursor ?? terms.from];
+          // A feed with an end gives up if it is always cut at the same place.
+          const cursor = item.cursor ?? terms.from;
+          if (terms.follow || cursor !== terms.from) [attempt, terms.from] = [0, cursor];
           yield item;
         }
         if (!terms.follow) return;

@@ -88,7 +88,8 @@ impl ToolArguments {
                 // A list of subjects would become one subject with brackets in its name.
                 Some(Value::Array(_) | Value::Object(_))
                     if [
-                        "subject", "tail", "property", "columns", "where", "order", "count_by",
+                        "subject", "prefix", "tail", "property", "columns", "where", "order",
+                        "count_by",
                     ]
                     .contains(name) =>
                 {

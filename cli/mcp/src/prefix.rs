@@ -27,7 +27,8 @@ impl PrefixScope {
             }
         };
         // A number is a whole id even if nothing is stored on it, unless it begins a date.
-        let last = text.rsplit('/').next().unwrap_or_default();
+        let last = text.rsplit_once('/').or_else(|| text.rsplit_once(':'));
+        let last = last.map_or(text.as_str(), |(_, last)| last);
         let begins_date =
             || Ok::<_, CommandFailure>(last.len() == 4 && exists("prefix", format!("{text}-"))?);
         let is_whole = text.ends_with(|last| last != '/' && last != ':')
@@ -46,7 +47,7 @@ impl PrefixScope {
 
     /// The warning for a prefix that ends inside a name.
     pub(super) fn note(&self) -> Option<String> {
-        (self.text.contains("://") && self.text.ends_with(char::is_alphanumeric) && !self.is_whole)
+        (self.text.contains(':') && self.text.ends_with(char::is_alphanumeric) && !self.is_whole)
             .then(|| {
                 format!(
                     "There is no subject {}, so any name that begins so matches.",

@@ -32,6 +32,11 @@ def test_an_addition_to_the_set_of_another_keeps_its_units(ann: Memory, bob: Mem
     assert not both.ordered
 
 
+def test_a_value_that_is_added_twice_holds(ann: Memory) -> None:
+    assert ann.add("set://twice", "has", ["tea", "tea"]).holds
+    assert ann.ask("set://twice", "has").values == ["tea"]
+
+
 def test_a_vector_finds_past_years_and_one_of_another_length_is_refused() -> None:
     with Memory("ann", embed=lambda _: [1, 0, 0]) as ann:
         ann.say("length://soup", "is", "hot", period="1950")

@@ -10,6 +10,7 @@ from langchain_core.messages import AIMessage
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.runtime import get_runtime
 from openai.types.responses import ResponseOutputMessage, ResponseOutputText
+from own_node import wait_for_index
 from stemedb import Memory
 from stemedb.langgraph import StemeStore
 from stemedb.openai_agents import StemeSession
@@ -68,6 +69,17 @@ def test_an_item_that_another_agent_edits_is_found_by_its_new_value() -> None:
         StemeStore(second).put(notes, "edited", {"text": "zzaa"}, index=["text"])
         assert [item.key for item in store.search(notes, query="zz")] == ["kept", "edited"]
         assert [item.key for item in store.search(notes, query="zz", limit=1)] == ["kept"]
+
+
+def test_a_store_has_a_plain_value_as_an_item_and_no_ended_one(ann: Memory) -> None:
+    store, notes = StemeStore(ann), ("ended",)
+    store.put(notes, "old", {"text": "tea"})
+    ann.say("langgraph://ended/", "plain", "tea")
+    ann.end("langgraph://ended/", "old", on="2025-01-01")
+    wait_for_index()
+    assert store.get(notes, "old") is None
+    for query in (None, "tea"):
+        assert [it.value for it in store.search(notes, query=query)] == [{"value": "tea"}]
 
 
 def test_a_delete_follows_another_agents_burst_of_puts() -> None:

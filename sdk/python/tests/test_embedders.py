@@ -94,6 +94,8 @@ def test_a_service_is_asked_as_by_every_client(case: Any, monkeypatch: pytest.Mo
         length = len(json.loads(request.content)["input"][0])
         for it in case["refusals"]:
             if length > it.get("longer_than", 0) and len(pauses) <= it.get("times", 99):
+                if it["status"] == 1:
+                    raise httpx.RemoteProtocolError("the service has closed the connection")
                 headers = {"retry-after": it["retry_after"]} if "retry_after" in it else {}
                 return httpx.Response(it["status"], headers=headers, text=it.get("says", ""))
         return httpx.Response(200, json={"data": [{"embedding": [length]}]})

@@ -46,6 +46,20 @@ def test_a_feed_that_falls_silent_resumes_at_a_ready_node() -> None:
     assert resumed == ["7"]
 
 
+def test_a_feed_that_is_always_cut_at_one_place_fails() -> None:
+    async def one_line() -> AsyncIterator[bytes]:
+        yield b'{"cursor":"7"}\n'
+        raise httpx.ReadError("cut")
+
+    async def read() -> None:
+        transport = httpx.MockTransport(lambda _: httpx.Response(200, content=one_line()))
+        async for _ in AsyncMemory("ann", transport=transport).feed(start="start", follow=False):
+            pass
+
+    with pytest.raises(UnavailableError, match="cut"):
+        asyncio.run(asyncio.wait_for(read(), PATIENCE_S))
+
+
 def test_an_act_reads_current_data_and_reports_the_refusal_of_a_live_node() -> None:
     def answer(request: httpx.Request) -> httpx.Response:
         assert request.headers["stemedb-read"] == "current"
@@ -57,6 +71,26 @@ def test_an_act_reads_current_data_and_reports_the_refusal_of_a_live_node() -> N
     memory = AsyncMemory("ann", url=urls, transport=httpx.MockTransport(answer))
     with pytest.raises(UnavailableError, match="the disk hangs"):
         asyncio.run(memory.forget("test://current"))
+
+
+def test_a_call_waits_out_a_rate_limit_while_others_pass() -> None:
+    refusals = list(range(12))
+
+    def answer(request: httpx.Request) -> httpx.Response:
+        if request.url.params["subject"] == "test://slow" and refusals:
+            return httpx.Response(429, json={"detail": f"{refusals.pop()} more"})
+        return httpx.Response(200, json={"result": {"answers": []}, "meta": {"cursor": None}})
+
+    async def ask_both() -> None:
+        memory = AsyncMemory("ann", transport=httpx.MockTransport(answer))
+        slow = asyncio.create_task(memory.ask("test://slow", "is"))
+        while not slow.done():
+            await memory.ask("test://quick", "is")
+            await asyncio.sleep(0)
+        assert not (await slow).winner
+
+    asyncio.run(asyncio.wait_for(ask_both(), PATIENCE_S))
+    assert not refusals
 
 
 def test_the_stale_header_warns() -> None:

@@ -76,6 +76,9 @@ def test_a_number_is_a_whole_id_also_without_claims(ann: Memory) -> None:
     with pytest.warns(UserWarning, match="there is no subject ids://1"):
         assert ann.count("ids://1") == 0
     assert ann.count("ids://a_") == 1
+    ann.say("order:12", "is", "open")
+    with pytest.warns(UserWarning, match="there is no subject order:1"):
+        assert ann.count("order:1") == 0
 
 
 def test_an_option_that_is_none_has_its_default(ann: Memory) -> None:

@@ -36,7 +36,8 @@ class Commands(Door):
 
     def takes(self, call: SpoiltCall) -> bool:
         """A command line has only texts, and leaves out only the last ones."""
-        if call.arguments[call.spoilt] != "" or call.name in ("timeline", "history", "say"):
+        is_missing = call.name in ("timeline", "history", "ending_in", "say")
+        if call.arguments[call.spoilt] != "" or is_missing:
             return False
         command = ["record", "value", call.name] if call.is_act else ["query"]
         key = self.user.key.name if call.is_act else None

@@ -35,7 +35,11 @@ class Http(Door):
         """A read without a subject is a scan, so only acts count."""
         request = request_of(Step("", call.name, values=[*call.values]), self.key.id)
         body = given(**request | call.arguments)
-        return call.is_act and self.node.post("/v1/acts?marks=true", json=body).is_success
+        if "value" in body:
+            value = body.pop("value")
+            body["values"] = [{"object": to_object(value) if isinstance(value, str) else value}]
+        is_spoilt_act = call.is_act and not call.omits_an_option
+        return is_spoilt_act and self.node.post("/v1/acts?marks=true", json=body).is_success
 
     def holds(self, step: Step) -> list[str]:
         return held_in(self.read("query", step, valid_at=step.period)["answers"])

@@ -22,8 +22,11 @@ async function take({ act, read, subject, predicate, value, terms, period, words
       return (await memory.timeline(subject, predicate)).map(label);
     case "contested":
       return (await memory.contested(subject)).map(label);
-    case "search":
-      return (await memory.search(words, { prefix: subject })).flatMap((hit) => heldIn(hit.answer));
+    case "search": {
+      // An option without a value has its default.
+      const hits = await memory.search(words, { prefix: subject, valid_at: undefined });
+      return hits.flatMap((hit) => heldIn(hit.answer));
+    }
     default:
       return await memory[act](subject, predicate, value ?? undefined, terms ?? {}).then(
         () => [],
@@ -34,7 +37,8 @@ async function take({ act, read, subject, predicate, value, terms, period, words
 
 /** Whether a call with a spoilt argument is carried out. */
 function takes({ call, given }) {
-  return memory[call](...given.map((one) => one ?? undefined)).then(() => true, () => false);
+  const result = memory[call.replace("_in", "In")](...given.map((one) => one ?? undefined));
+  return (result.next?.() ?? result).then(() => true, () => false);
 }
 
 for await (const line of createInterface(process.stdin)) {

@@ -47,16 +47,13 @@ class Mcp(Door):
 
     def takes(self, call: SpoiltCall) -> bool:
         """The tools that read take an empty property as none, since models send one."""
-        if call.name in ("timeline", "remove") or (call.spoilt == "predicate" and not call.is_act):
+        is_missing = call.name in ("timeline", "known", "count", "ending_in", "remove")
+        if is_missing or call.omits_an_option or (call.spoilt == "predicate" and not call.is_act):
             return False
         tool = TOOLS.get(call.name, "remember" if call.is_act else call.name)
-        arguments = {
-            "subject": call.arguments["subject"],
-            "property": call.arguments.get("predicate"),
-        }
+        arguments = {"value": call.values or None, "ended": "today" if call.name == "end" else None}
         arguments |= {
-            "value": call.values or None,
-            "ended": "today" if call.name == "end" else None,
+            it.replace("predicate", "property"): one for it, one in call.arguments.items()
         }
         try:
             self.call(tool, **arguments)

@@ -1,6 +1,6 @@
 """The Python package, with its defaults."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from door import PREDICATE, UNDATED, Door, SpoiltCall, Step, User, shown
 from stemedb import Answer, Conflict, Memory, RefusedError
@@ -21,8 +21,13 @@ class Python(Door):
         return []
 
     def takes(self, call: SpoiltCall) -> bool:
+        """`None` is the default of an optional predicate or value, but not of a prefix."""
+        if call.omits_an_option and call.spoilt != "prefix":
+            return False
         try:
-            getattr(self.memory, call.name)(*call.arguments.values(), *call.values)
+            result = getattr(self.memory, call.name)(*call.arguments.values(), *call.values)
+            if isinstance(result, Iterator):
+                list(result)
         except (RefusedError, TypeError):
             return False
         return True
@@ -37,7 +42,8 @@ class Python(Door):
         return labels(self.memory.contested(step.subject))
 
     def search(self, step: Step) -> list[str]:
-        return held_in(self.memory.search(step.words, prefix=step.subject))
+        """An option without a value has its default."""
+        return held_in(self.memory.search(step.words, prefix=step.subject, valid_at=None))
 
 
 def held_in(answers: list[Answer]) -> list[str]:

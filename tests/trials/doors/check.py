@@ -36,6 +36,7 @@ from dashboard.browser import launch
 from dashboard.proxy import dashboard_port
 from nodes import ROOT, Cluster, Processes, Unheld, fail, find_stemedb, until, url
 
+ARGUMENTS = tomllib.loads((HERE / "arguments.toml").read_text())
 RECORDS_PER_REQUEST = 500
 # The cases are about answers, and must also pass on a busy machine.
 PATIENT = {f"STEMEDB_{wait}_DEADLINE_MS": "60s" for wait in ("READ", "WRITE")}
@@ -99,6 +100,8 @@ def main() -> None:
             begun = time.monotonic()
             faults = [fault for case in cases for fault in faults_in(case, name, door, http)]
             faults += [f"  it takes {call}" for call in spoilt_calls(name) if door.takes(call)]
+            if name in ("python", "javascript"):
+                faults += [f"  it refuses {it}" for it in whole_calls(name) if not door.takes(it)]
             took = time.monotonic() - begun
             print(f"{name}: {len(cases)} cases ({took:.1f} s)", *faults, sep="\n", flush=True)
             differing += [name] if faults else []
@@ -149,14 +152,23 @@ def backlog(http: Http) -> str:
     return ""
 
 
+def whole_calls(door: str) -> Iterator[SpoiltCall]:
+    subject = f"case://{door}/arguments"
+    whole = {"subject": subject, "predicate": PREDICATE, "value": "tea"}
+    whole |= {"prefix": f"case://{door}/", "tail": "arguments"}
+    for call, names in ARGUMENTS.items():
+        every = names.get("required", []) + names.get("optional", [])
+        yield SpoiltCall(call, "", {name: whole[name] for name in every})
+
+
 def spoilt_calls(door: str) -> Iterator[SpoiltCall]:
-    whole = {"subject": f"case://{door}/arguments", "predicate": PREDICATE}
-    for call, names in tomllib.loads((HERE / "arguments.toml").read_text()).items():
-        arguments = {name: whole[name] for name in names["required"] + names.get("optional", [])}
-        for name in arguments:
-            absent = [None] if name in names["required"] else []
-            for wrong in ["", {"id": 7}, *absent]:
-                yield SpoiltCall(call, name, arguments | {name: wrong})
+    for call in whole_calls(door):
+        for place, name in enumerate(call.arguments):
+            is_optional = name in ARGUMENTS[call.name].get("optional", [])
+            kept = dict(list(call.arguments.items())[: place if is_optional else None])
+            empty = [] if name in ("prefix", "value") else [""]
+            for wrong in [{"id": 7}, None, *empty]:
+                yield SpoiltCall(call.name, name, kept | {name: wrong}, is_optional)
 
 
 def faults_in(case: Case, name: str, door: Door, http: Http) -> Iterator[str]:

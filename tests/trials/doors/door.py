@@ -51,11 +51,18 @@ class Step:
 
 @dataclass(frozen=True)
 class SpoiltCall:
-    """A call of `arguments.toml`. An argument that is left out is `None`."""
+    """A call of `arguments.toml`. An argument without a value is `None`."""
 
     name: str
     spoilt: str
+    """The name of the spoilt argument; empty if the call is whole."""
     arguments: dict[str, Any]
+    is_optional: bool = False
+
+    @property
+    def omits_an_option(self) -> bool:
+        """Whether the call is a good one where `None` is the way to leave an argument out."""
+        return self.is_optional and self.arguments[self.spoilt] is None
 
     @property
     def is_act(self) -> bool:

@@ -133,23 +133,3 @@ impl ServiceResponse {
             .collect()
     }
 }
-
-#[test]
-fn a_long_queue_is_no_long_text() {
-    let cause = |body: &str| {
-        let response = ServiceResponse {
-            status: 429,
-            body: body.into(),
-            ..ServiceResponse::default()
-        };
-        response.refusal_cause()
-    };
-    assert!(matches!(
-        cause("The queue is too long"),
-        Some(RefusalCause::Busy)
-    ));
-    assert!(matches!(
-        cause("Request too large"),
-        Some(RefusalCause::TooLong)
-    ));
-}

@@ -49,7 +49,9 @@ async def follow_claims(
             items = nodes.lines("/v1/feed", {**terms, "from": cursor})
             async with aclosing(items):
                 async for item in items:
-                    attempt, cursor = 0, item.get("cursor", cursor)
+                    # A feed with an end gives up if it is always cut at the same place.
+                    if terms["follow"] != "false" or item.get("cursor", cursor) != cursor:
+                        attempt, cursor = 0, item.get("cursor", cursor)
                     if "record" not in item or item["id"] in told:
                         continue
                     told[item["id"]] = None

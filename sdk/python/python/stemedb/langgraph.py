@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 _ROOT = "langgraph://"
 _ESCAPED = re.compile(r"[%/\x00-\x1f\x7f-\x9f]")
-_TERMS: dict[str, Any] = {"lens": "recency", "aliases": "ignore"}
+_TERMS: dict[str, Any] = {"lens": "recency", "aliases": "ignore", "valid_at": "now"}
 _DELETED = "null"
 """What stands for an item that was deleted."""
 _HITS_MAX = 10_000
@@ -235,8 +235,13 @@ def _namespace(subject: str) -> tuple[str, ...]:
 def _item(answer: Answer) -> Item | None:
     if not answer.winner or answer.value == _DELETED:
         return None
+    try:
+        value = json.loads(str(answer.value))
+    except ValueError:
+        value = None
     return Item(
-        value=json.loads(str(answer.value)),
+        # Another program may have stated a plain value among the items.
+        value=value if isinstance(value, dict) else {"value": answer.value},
         key=answer.predicate,
         namespace=_namespace(answer.subject),
         created_at=answer.winner.said_at,

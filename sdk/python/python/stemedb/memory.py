@@ -402,6 +402,8 @@ class AsyncMemory:
                     counted = {claim.id for claim in answer.claims}
                     if ids <= counted | {one["claim"]["id"] for one in told["excluded"]}:
                         held = counted - {claim.id for claim in answer.overruled}
+                        repeated = (it for it in told["excluded"] if it["reason"] == "repeated")
+                        held |= {one["claim"]["id"] for one in repeated}
                         return replace(receipt, holds=ids <= held, answer=answer)
         return receipt
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from stemedb.reads import Reads
 
 _NARROWING = ("subject", "prefix", "tail", "predicate")
-_NUMBER, _YEAR = re.compile(r"/\d+$"), re.compile(r"/\d{4}$")
+_NUMBER, _YEAR = re.compile(r"(/|^[^/]*:)\d+$"), re.compile(r"[/:]\d{4}$")
 
 
 def require(**names: object) -> None:
