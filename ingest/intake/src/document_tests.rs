@@ -392,6 +392,7 @@ fn text_that_a_style_hides_or_strikes_out_is_not_joined_to_the_value() {
         ("<b style='display:none'>1<b>2</b>3</b>7", "7"),
         ("7<sup hidden>1</sup>", "7"),
         ("<img hidden>7", "7"),
+        ("7<table style='display:none'><tr><td>1</table>", "7"),
         ("<p hidden>1<p>7", "7"),
         ("<div><span hidden>1</div>7", "7"),
         ("7<span style='display:none'>1", "7"),

@@ -92,7 +92,7 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
 #[derive(Debug, Default)]
 struct HtmlTable {
     rows: Vec<Vec<String>>,
-    /// The texts of the filled cells, each once, if the table lies within another.
+    /// The texts of the filled cells, each once, if the table is shown within another.
     inner_texts: Option<Vec<String>>,
     /// The open cell: its text, and how many columns and rows it spans.
     cell: Option<(String, usize, usize)>,
@@ -286,7 +286,8 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
             }
             (Token::StartTag(tag), _) if tag.name.as_slice() == b"table" => {
                 budget.spend(ReadBudget::OBJECT_BYTES)?;
-                let inner_texts = open.last().map(|_| Vec::new());
+                let is_shown = look(&tag) != TextLook::Hidden;
+                let inner_texts = open.last().filter(|_| is_shown).map(|_| Vec::new());
                 open.push(HtmlTable {
                     inner_texts,
                     ..HtmlTable::default()

@@ -20,7 +20,11 @@ pub(crate) fn is_percent_unit(unit: &str) -> bool {
 }
 
 /// Whether a number format of Excel multiplies by 100. A quoted or escaped `%` is only a label.
+/// A format with conditions, like `[<1]0%;0`, may do so for only some cells, and does not count.
 pub(crate) fn is_percent_format(code: &str) -> bool {
+    if ["[<", "[>", "[="].iter().any(|it| code.contains(it)) {
+        return false;
+    }
     let mut letters = code.chars();
     while let Some(letter) = letters.next() {
         let _skipped = match letter {
@@ -68,4 +72,9 @@ fn a_column_in_percent_with_only_fractions_is_doubted() {
     let file = r#"[{"a (%)": 0.05, "b (%)": 5, "c": 0.05, "d (95% CI)": 0.05}]"#;
     let table = crate::read(file.as_bytes(), &crate::TableLayout::default()).unwrap();
     assert!(note_on_fractions(&table).unwrap().ends_with("xlsx: a (%)"));
+}
+
+#[test]
+fn a_format_with_conditions_multiplies_nothing() {
+    assert!(is_percent_format("[Red]0.0%") && !is_percent_format("[<1]0%;0"));
 }
