@@ -378,6 +378,27 @@ fn a_customer_whom_a_person_joins_to_one_order_is_still_looked_up_by_the_others(
 }
 
 #[test]
+fn a_row_that_a_person_has_joined_passes_on_only_the_columns_that_are_looked_up() {
+    let node = with_files();
+    let orders = "order_id,customer_id,product_id,total\n\
+                  1,C1,P1,10\n2,C1,P2,20\n3,C2,P2,30\n4,C2,P1,\n5,,,44\n";
+    node.write("orders.csv", orders);
+    node.write("customers.csv", "customer_id,name\nC1,Acme\nC2,Birch\n");
+    node.write("products.csv", "product_id,title\nP1,Bolt\nP2,Nut\n");
+    let items = "item_id,order_id\nI1,1\nI2,1\nI3,3\nI4,4\nI5,5\nI6,5\n";
+    node.write("items.csv", items);
+    node.run("merge items.csv orders.csv customers.csv products.csv");
+    let rows = || ["I1", "I3", "I4"].map(|it| row(&node, &format!("items/{it}")));
+    let before = rows();
+    assert!(before[0].ends_with("10,Acme,Bolt"), "{before:?}");
+    for row in ["customers/C1", "products/P2"] {
+        node.run(&format!("alias add merged://{row} merged://orders/5"));
+    }
+    node.run("merge");
+    assert_eq!(rows(), before);
+}
+
+#[test]
 fn a_missing_or_doubly_spelt_key_looks_up_nobody() {
     let node = with_files();
     node.write("customers.csv", "k,name\nab,Alder\nNULL,Nobody\n");

@@ -29,6 +29,8 @@ pub enum ColumnType {
 pub struct RowColumn {
     /// The column heading.
     pub name: String,
+    /// The predicate whose values the column has, if it has any.
+    pub predicate: Option<String>,
     /// The type of the column's cells.
     pub of: ColumnType,
     /// Whether any of the column's cells is a list.
@@ -60,6 +62,7 @@ impl RowColumn {
     pub fn new(name: &str, of: ColumnType) -> Self {
         Self {
             name: name.to_owned(),
+            predicate: None,
             of,
             is_list: false,
         }

@@ -162,7 +162,8 @@ impl FoundColumns {
         found.sort_by_cached_key(|(predicate, _)| wanted.iter().position(|name| name == predicate));
         let mut places = BTreeMap::new();
         for (predicate, units) in found {
-            for (unit, column) in units {
+            for (unit, mut column) in units {
+                column.predicate = Some(predicate.clone());
                 let suffix = if unit.is_empty() {
                     String::new()
                 } else {

@@ -105,17 +105,7 @@ pub(super) fn write_table(
         let all = rows.collect::<Result<Vec<_>, _>>()?;
         let subjects = all.iter().map(|it| subject_of(it));
         written.subjects.extend(subjects.clone().map(str::to_owned));
-        let links = plan
-            .plan
-            .files
-            .iter()
-            .flat_map(|it| it.place.link_predicates());
-        let filled = look_ups::fill(
-            &all,
-            &matched.looked_up_rows(subjects),
-            &columns,
-            &links.collect(),
-        );
+        let filled = look_ups::fill(&all, &matched.looked_up_rows(subjects), &columns);
         written.hidden_look_ups = filled.hidden;
         rows = Box::new(filled.rows.into_iter().map(Ok));
     }

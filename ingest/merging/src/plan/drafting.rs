@@ -11,13 +11,17 @@ use super::foreign_keys::{
 use super::formats::standardise;
 use super::look_ups;
 use super::rivals::SeparateColumn;
-use super::{MergeSettings, PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
+use super::{
+    MergeSettings, PlanAddition, PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields,
+};
 use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler, SourceTally};
+use crate::rows::key_reading::{KeyPart, shown_order};
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
 use common::failure::CommandFailure;
 use common::text::harmless;
+use dates::DateOrder;
 use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
@@ -122,12 +126,7 @@ impl DraftedFile {
     /// Takes the file's rows.
     pub(super) fn take_rows(&mut self, settings: &MergeSettings) -> SourceRows {
         let mut rows = SourceRows::of(&self.file, settings, std::mem::take(&mut self.rows));
-        let predicate = |name: &str| {
-            let mut columns = self.columns.iter();
-            let column = columns.find(|it| it.names.iter().any(|it| it == name))?;
-            Some(column.predicate.clone())
-        };
-        rows.key_parts = self.file.mapping.subject.columns().map(predicate).collect();
+        rows.key_parts = self.key_parts();
         let mut profiles = self.profiles.values().flatten();
         rows.date_order = profiles.find_map(ColumnProfile::date_order);
         rows.key_predicates = rows.key_parts.iter().flatten().cloned().collect();
@@ -141,6 +140,54 @@ impl DraftedFile {
         let rows = rows.filter(|it| keyless.as_ref() != Some(&it.key));
         let distinct = BTreeSet::from_iter(rows.map(|it| (it.key.as_str(), &it.cells)));
         distinct.into_iter().map(|(key, _)| key).collect()
+    }
+
+    /// Writes down the order of days and the decimal mark by which the shared key is read. A later
+    /// edition may not show them, and its rows must keep their subjects.
+    pub(super) fn key_conventions(&self, settings: &MergeSettings) -> Vec<PlanAddition> {
+        let mapping = &self.file.mapping;
+        if mapping.subject.prefix() != settings.prefix || settings.is_before_0_4() {
+            return Vec::new();
+        }
+        let predicates = self.key_parts();
+        let rows = self.rows.iter().filter_map(|it| it.content.as_ref().ok());
+        let parts = rows.flat_map(|row| {
+            let key = row.key.strip_prefix(&settings.prefix).unwrap_or_default();
+            let parts = key.splitn(predicates.len(), '/').zip(&predicates);
+            parts.map(|(text, predicate)| KeyPart {
+                text,
+                predicate: predicate.as_deref(),
+                cells: &row.cells,
+            })
+        });
+        let addition = |guess: &str, entry| PlanAddition {
+            guess: format!("the keys of {} have {guess}", self.file.source()),
+            entries: vec![entry],
+        };
+        let order = shown_order(parts.clone().map(|it| it.text));
+        let order = (order.filter(|_| mapping.date_order.is_none())).map(|order| match order {
+            DateOrder::Dmy => addition("the day first", self.entry(&["date_order"], "dmy")),
+            DateOrder::Mdy => addition("the month first", self.entry(&["date_order"], "mdy")),
+        });
+        let comma = parts.filter_map(KeyPart::shown_decimal_comma).next();
+        let comma = (comma.filter(|_| mapping.decimal_comma.is_none())).map(|is_comma| {
+            let mark = match is_comma {
+                true => "a decimal comma",
+                false => "a decimal point",
+            };
+            addition(mark, self.entry(&["decimal_comma"], is_comma))
+        });
+        order.into_iter().chain(comma).collect()
+    }
+
+    /// For each column of the key, the predicate that has its cells, if any does.
+    fn key_parts(&self) -> Vec<Option<String>> {
+        let predicate = |name: &str| {
+            let mut columns = self.columns.iter();
+            let column = columns.find(|it| it.names.iter().any(|it| it == name))?;
+            Some(column.predicate.clone())
+        };
+        self.file.mapping.subject.columns().map(predicate).collect()
     }
 
     /// Whether `column` is part of a strict key, or of that by which the file is looked up.

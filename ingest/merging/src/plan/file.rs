@@ -185,6 +185,11 @@ impl PlanFile {
             file.set(draft.into_entries())?;
             file.survey()?;
         }
+        let surveyed = file.surveyed.iter();
+        let conventions = surveyed.flat_map(|it| it.key_conventions(&file.plan.settings));
+        if file.add(conventions.collect())? {
+            file.survey()?;
+        }
         progress.finish();
         if file.plan.files.is_empty() {
             return Err(file.mistake("is missing or lists no file: name the tables to merge"));

@@ -28,16 +28,6 @@ pub(super) struct RowGroups<'a> {
     by_merge: JoinedNames,
 }
 
-/// The rows that are stored once, and shown in the rows that look them up.
-#[derive(Debug, Default)]
-pub(crate) struct RowReferences {
-    /// Maps each looked-up subject to the subjects that refer to it.
-    pub(crate) hosts: BTreeMap<String, Vec<String>>,
-    /// Maps each looked-up subject that is also joined to a row of its own, as a customer may be to
-    /// one order, to that row's columns.
-    pub(crate) joined_columns: BTreeMap<String, BTreeSet<String>>,
-}
-
 impl<'a> RowGroups<'a> {
     /// Joins the pairs, which come best first. Two values of the shared key are never joined.
     pub(super) fn of(
@@ -102,6 +92,11 @@ impl<'a> RowGroups<'a> {
             let mut has_effect = false;
             let before = files.get(self.root(to)).filter(|_| as_whole).cloned();
             let looked_up = members.get(self.root(from)).into_iter().flatten();
+            // A person may have joined a customer and a product to one order.
+            let kind = self.kind_of(from);
+            let looked_up = looked_up.filter(|(it, _)| {
+                (kind.zip(self.kind_of(it))).is_none_or(|(one, other)| one == other)
+            });
             for (subject, own) in looked_up.filter(|_| !(self.is_keyed(from) && self.is_keyed(to)))
             {
                 // A row takes one row from each file.
@@ -145,45 +140,52 @@ impl<'a> RowGroups<'a> {
     }
 
     /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them.
-    /// Their row must have no periods, and its members that stay must have other columns, which
-    /// `columns` gives their preferred names.
+    /// Their row must have no periods, and its members with other hosts must have other columns,
+    /// which `columns` gives their preferred names.
     pub(super) fn take_references(
         &self,
         hosts: &mut BTreeMap<String, Vec<String>>,
         columns: &JoinedNames,
-    ) -> RowReferences {
-        let looked_up = BTreeSet::from_iter(hosts.keys().map(|it| self.root(it).to_owned()));
-        let mut copied = BTreeSet::new();
-        let mut staying = BTreeMap::<_, BTreeSet<_>>::new();
-        for subject in self.subjects.0.keys().filter(|_| !looked_up.is_empty()) {
-            let root = self.root(subject);
-            for file in self.files_of(subject).filter(|_| looked_up.contains(root)) {
-                copied.extend(file.has_periods.then_some(root));
-                if !hosts.contains_key(*subject) {
-                    let names = file.predicates.iter().map(|it| columns.root(it).to_owned());
-                    staying.entry(root).or_default().extend(names);
-                }
+    ) -> BTreeMap<String, Vec<String>> {
+        let mut rows = BTreeMap::from_iter(hosts.keys().map(|it| (self.root(it), Vec::new())));
+        for subject in self.subjects.0.keys().filter(|_| !hosts.is_empty()) {
+            if let Some(members) = rows.get_mut(self.root(subject)) {
+                members.push(*subject);
             }
         }
         let stays = |subject: &String| hosts.get(subject).is_none_or(|all| all.contains(subject));
-        for subject in self.subjects.0.keys().filter(|it| hosts.contains_key(**it)) {
-            let root = self.root(subject);
-            let others = staying.get(root);
-            let shares_column = self.files_of(subject).any(|file| {
-                let mut own = file.predicates.iter().filter(|it| !file.is_link(it));
-                others.is_some_and(|all| own.any(|it| all.contains(columns.root(it))))
-            });
-            if shares_column || !hosts.get(*subject).into_iter().flatten().all(stays) {
-                copied.insert(root);
-            }
-        }
-        let referring = hosts.extract_if(.., |subject, _| !copied.contains(self.root(subject)));
-        let hosts = BTreeMap::from_iter(referring);
-        let joined = |it: &String| Some((it.clone(), staying.get(self.root(it))?.clone()));
-        RowReferences {
-            joined_columns: hosts.keys().filter_map(joined).collect(),
-            hosts,
-        }
+        let needs_copies = |subject: &str, members: &[&str]| {
+            let own = hosts.get(subject);
+            let mut others = members.iter().filter(|it| hosts.get(**it) != own);
+            self.files_of(subject).any(|it| it.has_periods)
+                || own.is_some_and(|all| {
+                    !all.iter().all(stays)
+                        || others.any(|it| self.share_column(subject, it, columns))
+                })
+        };
+        rows.retain(|_, members| members.iter().any(|it| needs_copies(it, members)));
+        let copied = BTreeSet::from_iter(rows.into_keys().map(str::to_owned));
+        hosts
+            .extract_if(.., |subject, _| !copied.contains(self.root(subject)))
+            .collect()
+    }
+
+    /// Whether a file of `other` has a column that `subject` passes on to the rows that look it up.
+    fn share_column(&self, subject: &str, other: &str, columns: &JoinedNames) -> bool {
+        let mut passed = self.files_of(subject).flat_map(|file| {
+            let is_key = |it: &&String| file.key_predicates.contains(*it);
+            file.passed_predicates().filter(move |it| !is_key(it))
+        });
+        passed.any(|own| {
+            let mut others = self.files_of(other).flat_map(|it| &it.predicates);
+            others.any(|it| columns.root(it) == columns.root(own))
+        })
+    }
+
+    /// The predicates by which the plan has other rows refer to `subject`, if there are any.
+    fn kind_of(&self, subject: &str) -> Option<&[String]> {
+        let mut kinds = self.files_of(subject).map(|it| it.looked_up_by.as_slice());
+        kinds.find(|it| !it.is_empty())
     }
 
     /// The number of subjects that several files state.

@@ -8,7 +8,8 @@ mod crosswalk;
 pub(crate) mod identity;
 mod joins;
 mod key_notes;
-mod key_reading;
+pub(crate) mod key_reading;
+mod looked_up;
 mod rare_cells;
 mod references;
 pub(crate) mod shared_key;
@@ -18,13 +19,14 @@ mod tests;
 mod widened;
 
 pub use crosswalk::FileRowCounts;
+pub use looked_up::LookedUpRows;
 
 use crate::SCORE_DOUBTFUL;
 use crate::aliases::{AliasKind, NamePair, names};
 use crate::plan::MergeSettings;
 use crate::profile::cells::add_parsed;
 use identity::{EarlierRows, SubjectChooser};
-use joins::{FormerIds, RowGroups, RowReferences};
+use joins::{FormerIds, RowGroups};
 use matching::{
     CandidateCache, JoinedNames, KnownNames, MatchTerms, ProposedAlias, RowTable, StatedCell,
     SuspectSubject,
@@ -101,7 +103,10 @@ pub struct MatchedRows {
     pub(crate) files: Vec<SourceRows>,
     /// The number of claims that each file is stored as.
     pub(crate) claim_counts: Vec<u64>,
-    references: RowReferences,
+    /// Maps each subject that is stored once and looked up to the subjects that refer to it.
+    pub(crate) references: BTreeMap<String, Vec<String>>,
+    /// The groups of predicates that people have joined.
+    columns: JoinedNames,
     /// The aliases that the merge needs.
     pub(crate) aliases: BTreeSet<NamePair>,
     /// The groups of subjects that these aliases and those of people join.
@@ -113,16 +118,6 @@ pub struct MatchedRows {
     doubtful: Vec<ProposedAlias>,
     /// Those pairs as the aliases that would join their merged rows.
     pub(crate) doubtful_ids: Vec<[String; 2]>,
-}
-
-/// Which rows of the database look up which, by the subjects under which it shows them.
-#[derive(Debug, Default)]
-pub struct LookedUpRows<'t> {
-    /// For each row that looks up others, the rows that it looks up.
-    pub by_host: BTreeMap<&'t str, BTreeSet<&'t str>>,
-    /// The looked-up rows that are also rows of their own, each with the columns that it does not
-    /// pass on. A customer whom a person has joined to one order is such a row.
-    pub own_columns: BTreeMap<&'t str, &'t BTreeSet<String>>,
 }
 
 /// Gives each row its subject, and joins the rows that have the same shared key. Returns the number
@@ -213,9 +208,9 @@ impl MatchedRows {
         let mut hosts = groups.hosts(&mut look_ups, settings.look_ups_by_reference);
         let references = match settings.look_ups_by_reference {
             true => groups.take_references(&mut hosts, &terms.columns.same),
-            false => RowReferences::default(),
+            false => BTreeMap::new(),
         };
-        let looked_up_keys = references.hosts.keys().filter(|it| groups.is_keyed(it));
+        let looked_up_keys = references.keys().filter(|it| groups.is_keyed(it));
         let keyed = groups.shared_subjects() + looked_up_keys.count() as u64;
         let is_stored = |it: &str| {
             hosts
@@ -261,6 +256,7 @@ impl MatchedRows {
             widened: BTreeMap::new(),
             parted: Vec::new(),
             references,
+            columns: names(&known.joined, AliasKind::Predicate).collect(),
             suspects: matches.suspects,
             kept: KeptSubjects {
                 subjects: subjects.chain(spellings).collect(),
@@ -282,22 +278,6 @@ impl MatchedRows {
         this
     }
 
-    /// The look-ups among the rows of the database. `ids` are the subjects under which it shows its
-    /// rows.
-    pub fn looked_up_rows<'t>(&'t self, ids: impl Iterator<Item = &'t str>) -> LookedUpRows<'t> {
-        let ids = BTreeMap::from_iter(ids.map(|id| (self.groups.root(id), id)));
-        let id = |subject: &String| ids.get(self.groups.root(subject)).copied();
-        let mut rows = LookedUpRows::default();
-        for (subject, hosts) in &self.references.hosts {
-            for host in hosts.iter().filter_map(id) {
-                rows.by_host.entry(host).or_default().extend(id(subject));
-            }
-            let own_columns = self.references.joined_columns.get(subject);
-            rows.own_columns.extend(id(subject).zip(own_columns));
-        }
-        rows
-    }
-
     /// Forgets the pairs that name a row which the database lacks, since it may be erased. `ids`
     /// are the subjects under which the database shows its rows.
     pub fn forget_absent_rows(&mut self, ids: &BTreeSet<String>) {
@@ -316,13 +296,13 @@ impl MatchedRows {
 
     /// Whether any row is stored once, and shown in the rows that look it up.
     pub fn has_references(&self) -> bool {
-        !self.references.hosts.is_empty()
+        !self.references.is_empty()
     }
 
     /// The subjects of the rows that show a thing's cells.
     fn shown_in<'t>(&'t self, thing: &'t SourceThing) -> impl Iterator<Item = &'t String> {
         thing.stored_under().iter().flat_map(|subject| {
-            let hosts = self.references.hosts.get(subject);
+            let hosts = self.references.get(subject);
             hosts.map_or(std::slice::from_ref(subject), Vec::as_slice)
         })
     }
@@ -344,7 +324,7 @@ impl MatchedRows {
             let is_refused = known.refused.contains(it) || known.refused.contains(&it.reversed());
             let is_looked_up = [&it.from, &it.to]
                 .iter()
-                .any(|it| self.references.hosts.contains_key(*it));
+                .any(|it| self.references.contains_key(*it));
             !is_refused && !is_looked_up && !self.groups.joins([&it.from, &it.to])
         });
         let mut ended = Vec::from_iter(ended.map(|it| [it.to.clone(), it.from.clone()]));

@@ -141,9 +141,9 @@ impl SourceRows {
         self.keyless_subject.as_ref() == Some(&thing.written_key)
     }
 
-    /// Whether other files may refer to these rows by `predicate`.
-    pub(crate) fn is_link(&self, predicate: &String) -> bool {
-        self.key_predicates.contains(predicate) || self.looked_up_by.contains(predicate)
+    /// The predicates whose values a row gets when it looks up one of these rows.
+    pub(crate) fn passed_predicates(&self) -> impl Iterator<Item = &String> {
+        (self.predicates.iter()).filter(|it| !self.looked_up_by.contains(it))
     }
 
     /// The number of things that have each key.
