@@ -445,7 +445,7 @@ fn erasing_a_withdrawn_source_or_a_superseding_epoch_revives_no_claim() {
     id("assert p://kept phone k");
     let source = id("record add source Gazette");
     id(&format!("assert p://ada phone a --source {source}"));
-    id(&format!("retract {source}"));
+    let withdrawal = id(&format!("retract {source}"));
     let mut erased = vec![source];
     for (name, erases_new) in [("bob", true), ("cy", false)] {
         let old = id(&format!("record add epoch old-{name}"));
@@ -459,7 +459,35 @@ fn erasing_a_withdrawn_source_or_a_superseding_epoch_revives_no_claim() {
         node.run(&format!("record erase {id} --yes"));
         assert_eq!(table(&node), "kept,k");
     }
-    assert_eq!(table(&copy_of(&node, "")), "kept,k");
+    for part in ["", "--prefix p://"] {
+        assert_eq!(table(&copy_of(&node, part)), "kept,k");
+    }
+    let feed = node.prints("show feed --json");
+    assert!(feed.contains("limited"), "{feed}");
+    id(&format!("retract {withdrawal}"));
+    assert_eq!(table(&node), "ada,a kept,k");
+}
+
+#[test]
+fn an_erased_epoch_of_a_curator_still_supersedes_on_her_subjects_alone() {
+    let node = NodeFolder::start();
+    node.run("identity add --name ann --out keys/ann.key");
+    node.run("identity add --name cat --out keys/cat.key");
+    node.run("agent curator add cat --prefix p://ada");
+    let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+    let old = id("record add epoch old --key ann");
+    for name in ["ada", "bob"] {
+        id(&format!(
+            "assert p://{name} phone x --epoch {old} --key ann"
+        ));
+    }
+    let new = id(&format!(
+        "record add epoch new --supersedes {old} --key cat"
+    ));
+    let table = || table_with(&node, "--lens epoch_aware:recency");
+    assert_eq!(table(), "bob,x");
+    node.run(&format!("record erase {new} --yes"));
+    assert_eq!(table(), "bob,x");
 }
 
 #[test]

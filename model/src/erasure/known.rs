@@ -4,6 +4,7 @@ use super::{
     ClaimPlace, CoveredRecord, ErasedFile, ErasureNote, ErasureRule, KeyStart, NameDigest, start_of,
 };
 use crate::editions::EditionId;
+use crate::lens::AuthorStanding;
 use crate::record::{CellKey, TableEdition};
 use crate::{AgentId, ErasedRecord, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +21,8 @@ pub struct ErasureNotes {
     /// The latest stamp that a rule for a subject or a prefix covers.
     until: Stamp,
     sources: BTreeMap<KeyStart, SourceNotes>,
-    /// The time from which each note on an ended source or epoch counts.
-    ended_evidence: BTreeMap<ErasureNote, Stamp>,
+    /// The notes on sources and epochs, each with its time, by the beginning of that record's id.
+    evidence: BTreeMap<[u8; 19], BTreeMap<ErasureNote, Stamp>>,
 }
 
 /// The notes that concern the editions and claims of one source.
@@ -59,8 +60,11 @@ impl ErasureNotes {
         let note = ErasureNote::of(tombstone).filter(|note| self.all.insert(*note))?;
         if let ErasureNote::Rule(rule) = note {
             self.add_rule(rule, *tombstone);
-        } else if let ErasureNote::EndedEvidence { .. } = note {
-            self.ended_evidence.insert(note, note.since(tombstone));
+        } else if let ErasureNote::SupersededEpoch { record, .. }
+        | ErasureNote::Author { record, .. } = note
+        {
+            let notes = self.evidence.entry(record).or_default();
+            notes.insert(note, note.since(tombstone));
         }
         if let Some(signer) = note.signer() {
             let source = self.sources.entry(signer).or_default();
@@ -99,16 +103,38 @@ impl ErasureNotes {
         self.all.contains(&ErasureNote::Hash(hash))
     }
 
-    /// Since when a note keeps the source `id` withdrawn, or the epoch `id` superseded, if that is
-    /// not after `as_of`.
-    pub fn ended_at(&self, id: RecordId, as_of: Stamp) -> Option<Stamp> {
-        let since = self.ended_evidence.get(&ErasureNote::ended_evidence(id));
-        since.copied().filter(|since| *since <= as_of)
+    /// The first note that keeps the epoch `id` superseded as of a time, on a subject with this
+    /// `standing`. Returns its time and its id.
+    pub fn successor_of(
+        &self,
+        id: RecordId,
+        standing: &AuthorStanding,
+        as_of: Stamp,
+    ) -> Option<(Stamp, RecordId)> {
+        let notes = self.evidence.get(&start_of(&id.0))?;
+        let curators = standing.curators.iter().copied().map(Some);
+        let counting = curators.chain([None]).filter_map(|curator| {
+            let note = ErasureNote::superseded_epoch(id, curator);
+            let since = *notes.get(&note).filter(|since| **since <= as_of)?;
+            let counts = curator.is_none_or(|it| standing.has_curator::<AgentId>(&[it], since));
+            counts.then(|| (since, note.id()))
+        });
+        counting.min()
     }
 
-    /// The id of the note for which [`Self::ended_at`] has a time.
-    pub fn ended_by(&self, id: RecordId, as_of: Stamp) -> Option<RecordId> {
-        (self.ended_at(id, as_of)).map(|_| ErasureNote::ended_evidence(id).id())
+    /// Whether any note concerns the source or epoch `id`.
+    pub fn has_evidence(&self, id: RecordId) -> bool {
+        self.evidence.contains_key(&start_of(&id.0))
+    }
+
+    /// Whether a note gives `key` the right of an author to the source or epoch `id`.
+    pub fn is_author(&self, id: RecordId, key: AgentId) -> bool {
+        self.all.contains(&ErasureNote::author(id, key))
+    }
+
+    /// Whether any note keeps claims from counting.
+    pub fn has_effects(&self) -> bool {
+        self.has_sources() || !self.evidence.is_empty()
     }
 
     /// The notes on the source that has these keys.
@@ -216,7 +242,10 @@ impl SourceNotes {
             ErasureNote::File { file, .. } => {
                 self.files.insert(file);
             }
-            ErasureNote::Hash(_) | ErasureNote::Rule(_) | ErasureNote::EndedEvidence { .. } => {}
+            ErasureNote::Hash(_)
+            | ErasureNote::Rule(_)
+            | ErasureNote::SupersededEpoch { .. }
+            | ErasureNote::Author { .. } => {}
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
             }

@@ -67,10 +67,19 @@ pub enum ErasureNote {
         /// The beginning of the id of the copy.
         record: [u8; 19],
     },
-    /// A source was withdrawn, or an epoch superseded, when a record that showed this was erased.
-    EndedEvidence {
+    /// An erased epoch had superseded this one.
+    SupersededEpoch {
+        /// The beginning of the id of the superseded epoch.
+        record: [u8; 19],
+        /// The curator whose subjects alone it concerns; `None` for all subjects.
+        curator: Option<KeyStart>,
+    },
+    /// A key had withdrawn or superseded an erased source or epoch, with the right of its author.
+    Author {
         /// The beginning of the id of the source or the epoch.
-        record: [u8; 31],
+        record: [u8; 19],
+        /// The key that had the right.
+        key: KeyStart,
     },
     /// An erased import had this file. The note outlasts a restore to a time before the import.
     File {
@@ -172,10 +181,20 @@ impl ErasureNote {
         Self::StandIn { signer, record }
     }
 
-    /// The note that the source or epoch `record` stays withdrawn or superseded.
-    pub fn ended_evidence(record: RecordId) -> Self {
-        let record = start_of(&record.0);
-        Self::EndedEvidence { record }
+    /// The note that the epoch `record` stays superseded, on all subjects or those of a `curator`.
+    pub fn superseded_epoch(record: RecordId, curator: Option<AgentId>) -> Self {
+        Self::SupersededEpoch {
+            record: start_of(&record.0),
+            curator: curator.map(KeyStart::of),
+        }
+    }
+
+    /// The note that `key` still has the right of an author to the source or epoch `record`.
+    pub fn author(record: RecordId, key: AgentId) -> Self {
+        Self::Author {
+            record: start_of(&record.0),
+            key: KeyStart::of(key),
+        }
     }
 
     /// The note that the file of an `edition` by `signer` is erased.
@@ -194,13 +213,13 @@ impl ErasureNote {
     /// erased at all times.
     pub fn since(self, tombstone: &ErasedRecord) -> Stamp {
         match self {
-            Self::Hash(_) | Self::Rule(_) | Self::File { .. } => Stamp::ZERO,
+            Self::Hash(_) | Self::Rule(_) | Self::Author { .. } | Self::File { .. } => Stamp::ZERO,
             Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Undone { .. }
             | Self::StandIn { .. }
-            | Self::EndedEvidence { .. } => tombstone.stamp,
+            | Self::SupersededEpoch { .. } => tombstone.stamp,
         }
     }
 
@@ -219,7 +238,9 @@ impl ErasureNote {
             | Self::Undone { signer, .. }
             | Self::StandIn { signer, .. }
             | Self::File { signer, .. } => Some(signer),
-            Self::Hash(_) | Self::Rule(_) | Self::EndedEvidence { .. } => None,
+            Self::Hash(_) | Self::Rule(_) | Self::SupersededEpoch { .. } | Self::Author { .. } => {
+                None
+            }
         }
     }
 
@@ -312,10 +333,14 @@ impl ErasureNote {
             } => (6, [&signer.0[..], &short(sequence), &import].concat()),
             Self::StandIn { signer, record } => (7, [&signer.0[..], &record].concat()),
             Self::EndedClaim { signer, record } => (8, [&signer.0[..], &record].concat()),
-            Self::EndedEvidence { record } => (9, record.to_vec()),
+            Self::SupersededEpoch { record, curator } => {
+                let curator = curator.map(|it| it.0).unwrap_or_default();
+                (9, [&record[..], &curator].concat())
+            }
+            Self::Author { record, key } => (10, [&record[..], &key.0].concat()),
             Self::File { signer, file } => {
                 let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
-                (10, [&signer.0[..], &short(file.sequence), &names].concat())
+                (11, [&signer.0[..], &short(file.sequence), &names].concat())
             }
         };
         let mut encoded = std::iter::once(kind).chain(fields);
@@ -363,10 +388,15 @@ impl ErasureNote {
                 signer: KeyStart(fields.take()?),
                 record: fields.take()?,
             },
-            9 => Self::EndedEvidence {
+            9 => Self::SupersededEpoch {
                 record: fields.take()?,
+                curator: Some(KeyStart(fields.take()?)).filter(|it| it.0 != [0; 12]),
             },
-            10 => Self::File {
+            10 => Self::Author {
+                record: fields.take()?,
+                key: KeyStart(fields.take()?),
+            },
+            11 => Self::File {
                 signer: KeyStart(fields.take()?),
                 file: ErasedFile {
                     sequence: fields.number()?,
@@ -438,7 +468,9 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
         ErasureNote::ended_claim(key, id),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
-        ErasureNote::ended_evidence(id),
+        ErasureNote::superseded_epoch(id, None),
+        ErasureNote::superseded_epoch(id, Some(key)),
+        ErasureNote::author(id, key),
         ErasureNote::File {
             signer,
             file: ErasedFile {

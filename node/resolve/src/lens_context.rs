@@ -6,7 +6,7 @@
 
 use crate::curation::GlobalView;
 use crate::curation::aliases::FollowedAliases;
-use crate::curation::curated::{said_by, withdrawals};
+use crate::curation::curated::{evidence_authors, said_by, withdrawals};
 use crate::curation::decisions::{is_decision, is_sampled, is_uncurated};
 use crate::curation::editions::{EditionLookup, note_exclusions_at_decisions};
 use crate::curation::gold::gold_on;
@@ -22,6 +22,7 @@ use model::basis::{ArchivedClaim, SourceChanges};
 use model::editions::{
     ClaimExclusions, EditedQuestion, EditionEffects, EditionId, SourceClaim, TableCell,
 };
+use model::erasure::ErasureNotes;
 use model::identities::{Identities, name_with_id};
 use model::lens::{
     AuthorStanding, JointRule, KnownSource, LensContext, LensFeature, Millionths, SourceIdentity,
@@ -461,18 +462,15 @@ impl<'a> ClaimContext<'a> {
         }
         let record = self.global(id)?;
         let signed = record.as_ref().and_then(StoredRecord::source);
-        let authors = signed
-            .and(record.as_ref())
-            .map(StoredRecord::agents)
-            .unwrap_or_default();
+        let source = signed.and(record.as_ref());
+        let authors = evidence_authors(self.reader, id, source, ReferenceKind::Retraction)?;
         let about = (id, authors.as_slice());
         let withdrawn = withdrawals(self.reader, about, &self.standing, self.as_of)?;
         if let Some(position) = withdrawn.damaged.first() {
             return Err(ContextError::Damaged(position.to_string()));
         }
         let withdrawn_by = withdrawn.records.first().map(StoredRecord::id);
-        let withdrawn_by = withdrawn_by.or_else(|| self.noted_end(id));
-        // If the source's record is missing, only a curator's retraction of it can be known.
+        // If the source's record is missing, only its retraction can be known.
         let class = signed.map(|signed| SourceClass::from(&signed.body.source_class));
         let identity = signed.map_or(SourceIdentity(id.0), |signed| {
             SourceIdentity::of(&id, signed.body.url.as_str(), signed.body.title.as_str())
@@ -496,21 +494,13 @@ impl<'a> ClaimContext<'a> {
             return Ok(*known);
         }
         let record = self.global(id)?;
-        let signed = record.as_ref().and_then(StoredRecord::epoch);
-        let authors = signed
-            .and(record.as_ref())
-            .map(StoredRecord::agents)
-            .unwrap_or_default();
-        let successor =
-            self.first_that_counts((&id).into(), ReferenceKind::Supersedes, &authors)?;
-        let successor = successor.or_else(|| self.noted_end(id));
+        let epoch = record.as_ref().filter(|it| it.epoch().is_some());
+        let authors = evidence_authors(self.reader, id, epoch, ReferenceKind::Supersedes)?;
+        let stored = self.first_that_counts((&id).into(), ReferenceKind::Supersedes, &authors)?;
+        let erased = |notes: &ErasureNotes| notes.successor_of(id, &self.standing, self.as_of);
+        let successor = stored.or_else(|| Some(self.reader.erasure_notes(erased)?.1));
         self.epochs.insert(id, successor);
         Ok(successor)
-    }
-
-    /// The note of an erasure that keeps a source withdrawn, or an epoch superseded.
-    fn noted_end(&self, id: RecordId) -> Option<RecordId> {
-        (self.reader).erasure_notes(|notes| notes.ended_by(id, self.as_of))
     }
 
     /// Returns an agent's trust, or `None` if no outcome has changed it.

@@ -8,7 +8,8 @@ use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
 use crate::read::views::imports::list_imports;
 use api::database::{
-    ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+    ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, ResolvedQuestion, StoredEnvelope,
+    ValidAt,
 };
 use api_types::admin::RelatedClaims;
 use model::editions::{
@@ -23,7 +24,6 @@ use resolve::lens_context::ClaimContext;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::stored::StoredRecord;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
@@ -57,12 +57,8 @@ impl Erasures {
             self.keep_undone(id).await?;
         } else if let RecordBody::Retraction(retraction) = body {
             self.keep_undone(retraction.target).await?;
-        } else if let RecordBody::Epoch(epoch) = body {
-            let superseded = epoch.succession.iter().flat_map(|it| it.epochs());
-            let epochs = superseded.copied().chain([id]).collect();
-            self.keep_ended(epochs, id).await?;
-        } else if let RecordBody::Source(_) = body {
-            self.keep_ended(vec![id], id).await?;
+        } else if let RecordBody::Epoch(_) | RecordBody::Source(_) = body {
+            self.keep_ended(id, record).await?;
         }
         Ok(RelatedClaims::default())
     }
@@ -139,30 +135,46 @@ impl Erasures {
         }
     }
 
-    /// Notes those of the sources and epochs in `evidence` that would count again without the
-    /// record `erased`: it has ended them, or it shows who had the right to.
-    async fn keep_ended(
-        &self,
-        evidence: Vec<RecordId>,
-        erased: RecordId,
-    ) -> Result<(), EraseError> {
+    /// Notes who has withdrawn or superseded the source or epoch `id`, and which epochs it has
+    /// superseded itself.
+    async fn keep_ended(&self, id: RecordId, erased: StoredEnvelope) -> Result<(), EraseError> {
         let view = ReadView::at_present(&self.gatherer).await;
         let view = view.map_err(not_read)?;
         let standing = view.standing(Stamp::MAX).await.map_err(not_read)?;
         let notes = view.read_store(move |reader, caches| {
             let mut context = ClaimContext::new(reader, caches, Arc::clone(&standing), Stamp::MAX);
-            let mut notes = DatedNotes::new();
-            for id in evidence {
-                let needs_erased = |end: &StoredRecord| {
-                    let is_curated = standing.has_curator::<AgentId>(&end.agents(), end.stamp());
-                    end.id() == erased || (id == erased && !is_curated)
-                };
-                let end = context.end_of(id)?.filter(needs_erased);
-                notes.extend(end.map(|it| (ErasureNote::ended_evidence(id), it.stamp())));
+            let mut notes = Vec::new();
+            let body = erased.envelope.body();
+            let authors = body.authors().as_slice();
+            let is_own = |key: &AgentId| {
+                standing
+                    .identities
+                    .share::<AgentId, AgentId>(&[*key], authors)
+            };
+            let ending_keys = context
+                .end_of(id)?
+                .map(|it| it.agents())
+                .unwrap_or_default();
+            notes.extend(
+                ending_keys
+                    .into_iter()
+                    .filter(is_own)
+                    .map(|key| ErasureNote::author(id, key)),
+            );
+            for epoch in superseded_by(body) {
+                let curators = authors
+                    .iter()
+                    .filter(|it| standing.prefix_curators.get(*it).is_some());
+                match context.end_of(epoch)?.is_some_and(|it| it.id() == id) {
+                    true => notes.push(ErasureNote::superseded_epoch(epoch, None)),
+                    false => notes
+                        .extend(curators.map(|it| ErasureNote::superseded_epoch(epoch, Some(*it)))),
+                }
             }
-            Ok(notes)
+            Ok((notes, erased.received_at))
         });
-        for (note, since) in notes.await.map_err(not_read)? {
+        let (notes, since) = notes.await.map_err(not_read)?;
+        for note in notes {
             self.note_since(note, since).await?;
         }
         Ok(())
@@ -350,6 +362,14 @@ impl<'a> ClaimErasure<'a> {
             && !other.is_end()
             && (replaces(self.erased) || between.any(replaces))
     }
+}
+
+/// The epochs that a record names as superseded.
+fn superseded_by(body: &RecordBody) -> Vec<RecordId> {
+    let RecordBody::Epoch(epoch) = body else {
+        return Vec::new();
+    };
+    Vec::from_iter(epoch.succession.iter().flat_map(|it| it.epochs()).copied())
 }
 
 /// Whether `claim` is valid whenever `other` is.

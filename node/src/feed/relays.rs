@@ -121,7 +121,7 @@ impl FeedRelays {
                 // A key with prefixes must not learn of other teams' erasures.
                 let is_whole = *stamp == Stamp::ZERO && plan.selection.within.prefixes().is_none();
                 let store = shared.cluster.node.store.reader();
-                let lacks_notes = is_whole && store.erasure_notes(ErasureNotes::has_sources);
+                let lacks_notes = is_whole && store.erasure_notes(ErasureNotes::has_effects);
                 notice = lacks_notes.then_some(FeedNotice::Erasures);
             }
             FeedStart::Cursor(text) => {

@@ -227,6 +227,25 @@ pub fn whole(
     Err(plans::ReadError::NotReady { what })
 }
 
+/// The authors of the source or epoch `id`, whose record is `record` if the store has it. Of an
+/// erased one, only the keys are known that have ended it by `relation`.
+pub fn evidence_authors(
+    reader: &StoreReader,
+    id: RecordId,
+    record: Option<&StoredRecord>,
+    relation: ReferenceKind,
+) -> Result<Vec<AgentId>, ReadError> {
+    if record.is_some() || !reader.erasure_notes(|notes| notes.has_evidence(id)) {
+        return Ok(record.map(StoredRecord::agents).unwrap_or_default());
+    }
+    let mut authors = BTreeSet::new();
+    let is_author = |key: &AgentId| reader.erasure_notes(|notes| notes.is_author(id, *key));
+    let mut take = |end: StoredRecord| authors.extend(end.agents().into_iter().filter(is_author));
+    let from = LogPosition::START;
+    reader.visit_referring((&id).into(), relation, from, Stamp::MAX, &mut take)?;
+    Ok(Vec::from_iter(authors))
+}
+
 /// Maximum number of retractions read per record and agent; see [`last_said_by`].
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 

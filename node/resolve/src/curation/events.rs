@@ -4,11 +4,12 @@
 
 use crate::curation::aliases::FollowedAliases;
 use crate::curation::aliases::set::PREDICATE_ALIASES;
-use crate::curation::curated::{said_by, whole};
+use crate::curation::curated::{evidence_authors, said_by, whole};
 use crate::curation::editions::{ALL_EDITIONS, EditionLookup};
 use crate::curation::learned::ALL_RUNS;
 use crate::curation::rules::ALL_RULES;
 use crate::error::to_client_error;
+use model::erasure::ErasureNotes;
 use model::identities::KnownLink;
 use model::lens::{AuthorStanding, ClaimValue, StoredClaim};
 use model::record::{Edition, Predicate, PredicateAlias, PredicateRule, Subject};
@@ -101,12 +102,11 @@ impl ContextPast<'_> {
         let mut withdrawal = None;
         for ((id, relation), first_named) in named_evidence(claims) {
             let record = self.record(id)?;
-            let authors = record
-                .as_ref()
-                .map(StoredRecord::agents)
-                .unwrap_or_default();
+            let authors = evidence_authors(self.reader, id, record.as_ref(), relation);
+            let authors = authors.map_err(|error| to_client_error(&error))?;
             sifting.extend(record.map(|it| it.stamp()).filter(|at| *at > first_named));
-            sifting.extend(self.reader.erasure_notes(|it| it.ended_at(id, self.as_of)));
+            let erased = |notes: &ErasureNotes| notes.successor_of(id, self.standing, self.as_of);
+            sifting.extend(self.reader.erasure_notes(erased).map(|(since, _)| since));
             let said = self.said((&id).into(), relation, &authors)?;
             let last = said
                 .last()

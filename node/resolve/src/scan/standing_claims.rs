@@ -130,8 +130,8 @@ impl<'a> StandingClaims<'a> {
             IdLookup::Found(record) => record.agents(),
             IdLookup::Damaged(_) | IdLookup::Erased(_) | IdLookup::Absent => Vec::new(),
         };
-        let noted_end = self.reader.erasure_notes(|it| it.ended_at(id, self.as_of));
-        let counts = noted_end.is_none() && !self.is_judged(id, relation, &authors)?;
+        let is_noted = self.reader.erasure_notes(|notes| notes.has_evidence(id));
+        let counts = !is_noted && !self.is_judged(id, relation, &authors)?;
         self.known.insert(id, counts);
         Ok(counts)
     }

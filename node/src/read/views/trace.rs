@@ -13,7 +13,7 @@ use model::lens::{AuthorStanding, RetractionRule};
 use model::record::{Retraction, Subject};
 use model::{AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, Stamp};
 use proto::{ScanRequest, ValidMoments, VoteForm};
-use resolve::curation::curated::{retractions_in_force, said_by};
+use resolve::curation::curated::{evidence_authors, retractions_in_force, said_by};
 use resolve::curation::judgements::{as_retraction, is_global};
 use resolve::error::to_client_error;
 use resolve::lens_context::ClaimContext;
@@ -225,7 +225,11 @@ async fn evidence_of(
             IdLookup::Found(record) => Some(stored(&record)?),
             IdLookup::Erased(_) | IdLookup::Damaged(_) | IdLookup::Absent => None,
         };
-        let work = JudgedWork::of(id, record.as_ref().map(|it| it.envelope.body()), &standing);
+        let mut work = JudgedWork::of(id, record.as_ref().map(|it| it.envelope.body()), &standing);
+        if record.is_none() {
+            let authors = evidence_authors(reader, id, None, relation);
+            work.authors = authors.map_err(|error| to_client_error(&error))?;
+        }
         let supersedes = |epoch: &StoredRecord| {
             work.admits(epoch) && standing.may_judge(&epoch.agents(), epoch.stamp(), &work.authors)
         };

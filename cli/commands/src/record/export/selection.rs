@@ -253,7 +253,8 @@ impl<'a> PartSelection<'a> {
             }
             RecordKind::Source | RecordKind::Epoch | RecordKind::LearnedPart => {
                 let is_cited = |id: RecordId| self.cited.contains(&id.to_string());
-                record.id.is_some_and(is_cited) || judged.any(|id| self.has_id(id))
+                let is_needed = |id: &String| self.has_id(id) || self.cited.contains(id);
+                record.id.is_some_and(is_cited) || judged.any(is_needed)
             }
             // Two values agree if they refer to the same row.
             RecordKind::Alias => {
