@@ -16,7 +16,7 @@ use model::editions::{
     ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
 };
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
-use model::lens::{ExclusionReason, Rule};
+use model::lens::{AuthorStanding, ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
@@ -141,40 +141,13 @@ impl Erasures {
         let view = ReadView::at_present(&self.gatherer).await;
         let view = view.map_err(not_read)?;
         let standing = view.standing(Stamp::MAX).await.map_err(not_read)?;
+        let since = erased.received_at;
         let notes = view.read_store(move |reader, caches| {
             let mut context = ClaimContext::new(reader, caches, Arc::clone(&standing), Stamp::MAX);
-            let mut notes = Vec::new();
             let body = erased.envelope.body();
-            let authors = body.authors().as_slice();
-            let is_own = |key: &AgentId| {
-                standing
-                    .identities
-                    .share::<AgentId, AgentId>(&[*key], authors)
-            };
-            let ending_keys = context
-                .end_of(id)?
-                .map(|it| it.agents())
-                .unwrap_or_default();
-            notes.extend(
-                ending_keys
-                    .into_iter()
-                    .filter(is_own)
-                    .map(|key| ErasureNote::author(id, key)),
-            );
-            for epoch in superseded_by(body) {
-                let curators = authors
-                    .iter()
-                    .filter(|it| standing.prefix_curators.get(*it).is_some());
-                match context.end_of(epoch)?.is_some_and(|it| it.id() == id) {
-                    true => notes.push(ErasureNote::superseded_epoch(epoch, None)),
-                    false => notes
-                        .extend(curators.map(|it| ErasureNote::superseded_epoch(epoch, Some(*it)))),
-                }
-            }
-            Ok((notes, erased.received_at))
+            Ok(notes_on_evidence(&mut context, &standing, id, body)?)
         });
-        let (notes, since) = notes.await.map_err(not_read)?;
-        for note in notes {
+        for note in notes.await.map_err(not_read)? {
             self.note_since(note, since).await?;
         }
         Ok(())
@@ -364,12 +337,32 @@ impl<'a> ClaimErasure<'a> {
     }
 }
 
-/// The epochs that a record names as superseded.
-fn superseded_by(body: &RecordBody) -> Vec<RecordId> {
+/// The notes that keep the effects of the source or epoch `id`, and those of the record that has
+/// ended it.
+fn notes_on_evidence(
+    context: &mut ClaimContext<'_>,
+    standing: &AuthorStanding,
+    id: RecordId,
+    body: &RecordBody,
+) -> Result<Vec<ErasureNote>, ContextError> {
+    let authors = body.authors().as_slice();
+    let is_own = |key: &AgentId| (standing.identities).share::<AgentId, AgentId>(&[*key], authors);
+    let ending_keys = context.end_of(id)?.into_iter().flat_map(|it| it.agents());
+    let own_keys = ending_keys.filter(is_own);
+    let mut notes = Vec::from_iter(own_keys.map(|key| ErasureNote::author(id, key)));
     let RecordBody::Epoch(epoch) = body else {
-        return Vec::new();
+        return Ok(notes);
     };
-    Vec::from_iter(epoch.succession.iter().flat_map(|it| it.epochs()).copied())
+    let has_prefixes = |key: &&AgentId| standing.prefix_curators.get(*key).is_some();
+    for old in epoch.succession.iter().flat_map(|it| it.epochs()) {
+        if context.end_of(*old)?.is_some_and(|it| it.id() == id) {
+            notes.push(ErasureNote::superseded_epoch(*old, None));
+        } else {
+            let curators = authors.iter().filter(has_prefixes);
+            notes.extend(curators.map(|key| ErasureNote::superseded_epoch(*old, Some(*key))));
+        }
+    }
+    Ok(notes)
 }
 
 /// Whether `claim` is valid whenever `other` is.
