@@ -31,10 +31,8 @@ impl Mapping {
                     .any(has_two_numbers)
                     .then(|| decimal_comma(all(), table.separator))?
             });
-        let headings = table.columns.iter().map(|it| self.heading(it));
         self.date_order = (self.date_order)
             .or_else(|| date_order(first()))
-            .or_else(|| date_order(headings.filter_map(|it| it.period)))
             .or_else(|| first().any(has_two_days).then(|| date_order(all()))?);
     }
 

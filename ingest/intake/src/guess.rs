@@ -1,12 +1,12 @@
 //! Guesses the meaning of a table's columns.
 
-use crate::heading::{ColumnHeading, period_in_any_order, snake_case};
+use crate::heading::{ColumnHeading, snake_case};
 use crate::mapping::{Mapping, PeriodRule};
 use crate::marks::may_be_missing;
 use crate::table::{Row, Table};
 use crate::template::{Template, cell, plain};
 use crate::value::{CellStyle, any_number};
-use dates::{PeriodStyle, day, period};
+use dates::{DateOrder, PeriodStyle, day, period};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -196,7 +196,8 @@ impl Mapping {
             .collect();
         let is_likely = |heading: &ColumnHeading| {
             let text = heading.period.as_deref().unwrap_or_default();
-            period_in_any_order(text).is_some_and(|it| COLUMN_YEARS.contains(&it.start.year()))
+            let period = period(text, PeriodStyle::default());
+            period.is_some_and(|period| COLUMN_YEARS.contains(&period.start.year()))
         };
         let properties: BTreeSet<_> = dated.iter().map(|(_, one)| &one.predicate).collect();
         let is_series = properties.len() < dated.len();
@@ -226,7 +227,18 @@ impl Mapping {
                 let is_early = |year: i32| year < i32::from(*COLUMN_YEARS.start());
                 texts.retain(|text| !text.parse().is_ok_and(is_early));
             }
-            let read = texts.iter().filter_map(|text| period_in_any_order(text));
+            // The order of day and month is settled later, or else the row is refused.
+            let read = texts.iter().filter_map(|text| {
+                [None, Some(DateOrder::Dmy)].into_iter().find_map(|order| {
+                    period(
+                        text,
+                        PeriodStyle {
+                            order,
+                            ..PeriodStyle::default()
+                        },
+                    )
+                })
+            });
             let read = read.filter(|period| COLUMN_YEARS.contains(&period.start.year()));
             // Allow a few non-periods, as in a row of totals or a footer.
             read.count() * 5 > texts.len() * 4

@@ -1,7 +1,7 @@
 //! Splits a column name into a predicate, a unit and a period, as in `Area 2019 (km²)`.
 
 use crate::marks::is_flag;
-use dates::{DateOrder, Period, PeriodStyle, period};
+use dates::{PeriodStyle, period};
 use std::ops::RangeInclusive;
 
 /// The years recognised within a longer column name. Other numbers there are likely ports,
@@ -132,7 +132,7 @@ fn split_period(name: &str) -> Option<(&str, String)> {
     }
     // The World Bank writes `2019 [YR2019]`.
     let name = name.split_once(" [YR").map_or(name, |(name, _)| name);
-    if period_in_any_order(name).is_some() {
+    if period(name, PeriodStyle::default()).is_some() {
         return Some((name, String::new()));
     }
     let parts = in_parentheses(name);
@@ -180,16 +180,8 @@ fn at_an_end(words: &str) -> Option<(&str, &str)> {
 }
 
 fn is_likely_period(text: &str) -> bool {
-    period_in_any_order(text).is_some_and(|it| YEARS_AMONG_WORDS.contains(&it.start.year()))
-}
-
-/// One reading of a period whose order of day and month is settled later.
-pub(crate) fn period_in_any_order(text: &str) -> Option<Period> {
-    let day_first = PeriodStyle {
-        order: Some(DateOrder::Dmy),
-        ..PeriodStyle::default()
-    };
-    period(text, PeriodStyle::default()).or_else(|| period(text, day_first))
+    let period = period(text, PeriodStyle::default());
+    period.is_some_and(|period| YEARS_AMONG_WORDS.contains(&period.start.year()))
 }
 
 #[test]

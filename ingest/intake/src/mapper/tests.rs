@@ -502,15 +502,6 @@ fn days_in_a_period_column_are_periods_in_the_order_that_the_table_shows() {
 }
 
 #[test]
-fn days_in_a_header_are_periods_in_the_order_that_the_header_shows() {
-    let lines = claims("Shop,Sales 01/02/2026,Sales 13/02/2026\na,1,2\n", "");
-    assert_eq!(
-        lines,
-        ["a sales 1 period=01/02/2026", "a sales 2 period=13/02/2026"]
-    );
-}
-
-#[test]
 fn a_column_whose_name_makes_no_predicate_is_reported_with_the_way_out() {
     let doubts = |name: &str, corrections| {
         let table = table(&format!("name,{name}\na,1\n"));
