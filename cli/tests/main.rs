@@ -73,6 +73,7 @@ mod merge_columns;
 mod merge_corrections;
 mod merge_guesses;
 mod merge_history;
+mod merge_look_ups;
 mod merge_readers;
 mod own_writes;
 #[path = "support/pem.rs"]

@@ -30,7 +30,10 @@ pub use plan::file::{MergeRequest, PlanFile, replace_file};
 pub use plan::rivals::SeparateColumn;
 pub use plan::{MergePlan, MergeSettings, PlannedFile, TablePlace, short_digest};
 pub use publish::{JOURNAL_FOLDER, MergeHistory, MergeTarget, PublishedRows};
-pub use rows::{FileRowCounts, KeptSubjects, KnownRows, LookedUpRows, MatchOutcome, MatchedRows};
+pub use rows::{
+    FileRowCounts, KeptSubjects, KnownRows, LookedUpRows, MatchOutcome, MatchedRows, ResolvedRow,
+    TakenRow,
+};
 
 /// Minimum score at which rows are joined by default, and a review skips the pair.
 pub const SCORE_SURE: f64 = 0.8;

@@ -240,27 +240,22 @@ impl<'a> CorrectionTarget<'a> {
             && self.written_pairs(&known.refused) == file.different)
     }
 
-    /// The decided values of the predicates by which rows look up others, by subject and predicate.
+    /// The decided values by subject and predicate, if any rows look up others.
     pub(super) fn decided_links(
         &self,
         plan: &PlanFile,
         new: &NewCorrections,
     ) -> Result<BTreeMap<String, BTreeMap<String, String>>, CommandFailure> {
-        let links = plan
-            .plan
-            .files
-            .iter()
-            .flat_map(|it| it.place.link_predicates());
-        let links = BTreeSet::from_iter(links);
+        let mut links = (plan.plan.files.iter()).flat_map(|it| it.place.link_predicates());
         let mut decided = BTreeMap::<_, BTreeMap<_, _>>::new();
-        if links.is_empty() {
+        if links.next().is_none() {
             return Ok(decided);
         }
         let in_force = decisions::under(self.database.writer.client, &self.prefix)?.written;
         let all = in_force.iter().chain(&new.decisions);
-        for decision in all.filter(|it| links.contains(&*it.predicate)) {
+        for decision in all {
             let cell = decision
-                .sole_value()
+                .sole_undated_value()
                 .map(|it| (decision.predicate.clone(), it));
             decided
                 .entry(decision.subject.clone())

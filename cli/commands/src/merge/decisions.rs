@@ -155,9 +155,11 @@ impl WrittenValue {
 }
 
 impl WrittenDecision {
-    /// The decided text or number, unless there are several.
-    pub(super) fn sole_value(&self) -> Option<String> {
+    /// The decided text or number, unless there are several or the decision has a period.
+    pub(super) fn sole_undated_value(&self) -> Option<String> {
+        let is_dated = self.period.is_some() || self.valid_from.or(self.valid_to).is_some();
         match self.values.as_slice() {
+            _ if is_dated => None,
             [WrittenValue::Text(text)] => Some(text.clone()),
             [WrittenValue::Number(number)] => Some(number.to_string()),
             _ => None,

@@ -1,6 +1,6 @@
 //! Shows each row that others look up within those rows, as a customer within her orders. No I/O.
 
-use merging::LookedUpRows;
+use merging::{MatchedRows, ResolvedRow};
 use std::collections::BTreeMap;
 use tabular::{RowCell, RowColumn};
 
@@ -9,6 +9,33 @@ pub(super) struct FilledRows {
     pub(super) rows: Vec<Vec<RowCell>>,
     /// For each column, the number of looked-up values that gave way to another value.
     pub(super) hidden: BTreeMap<String, u64>,
+}
+
+/// The cells of a row, with the columns of its table.
+struct TableRow<'t> {
+    cells: &'t [RowCell],
+    columns: &'t [RowColumn],
+}
+
+impl ResolvedRow for TableRow<'_> {
+    fn subject(&self) -> &str {
+        subject_of(self.cells)
+    }
+
+    fn period(&self) -> &str {
+        match self.columns.get(1).zip(self.cells.get(1)) {
+            Some((column, RowCell::Text(period))) if column.predicate.is_none() => period,
+            Some(_) | None => "",
+        }
+    }
+
+    fn text(&self, predicate: &str) -> Option<String> {
+        let mut cells = self.columns.iter().zip(self.cells);
+        let (_, cell) = cells.find(|(column, cell)| {
+            column.predicate.as_deref() == Some(predicate) && **cell != RowCell::MISSING
+        })?;
+        Some(cell.text())
+    }
 }
 
 /// The subject of a row, which is its first cell.
@@ -22,22 +49,22 @@ pub(super) fn subject_of(row: &[RowCell]) -> &str {
 /// Fills the empty cells of each row from the rows that it looks up, and leaves those out.
 pub(super) fn fill(
     rows: &[Vec<RowCell>],
-    looked_up: &LookedUpRows<'_>,
     columns: &[RowColumn],
+    matched: &mut MatchedRows,
 ) -> FilledRows {
-    let ids = looked_up.targets();
-    let targets = rows.iter().filter(|it| ids.contains(subject_of(it)));
-    let targets = BTreeMap::from_iter(targets.map(|it| (subject_of(it), it)));
-    let is_shown = |id: &str| !ids.contains(id) || looked_up.is_own_host(id);
+    let resolved = rows.iter().map(|cells| TableRow { cells, columns });
+    let looked_up = matched.look_up_in(&Vec::from_iter(resolved));
     let mut hidden = BTreeMap::new();
-    let own = rows.iter().filter(|it| is_shown(subject_of(it)));
-    let filled = own.map(|row| {
+    let hosts = rows.iter().zip(&looked_up.by_host);
+    let filled = hosts.filter_map(|(row, taken)| {
+        let taken = taken.as_ref()?;
         let mut filled = row.clone();
-        for (id, takes) in looked_up.of(subject_of(row)) {
-            let values = targets.get(id).into_iter().copied().flatten();
+        for target in taken {
+            let values = rows.get(target.index).into_iter().flatten();
             for ((cell, value), column) in filled.iter_mut().zip(values).zip(columns) {
                 let is_news = *value != RowCell::MISSING && cell != value;
-                if !is_news || !column.predicate.as_deref().is_some_and(&takes) {
+                let predicate = column.predicate.as_deref().filter(|_| is_news);
+                if !predicate.is_some_and(|it| looked_up.passes(target, it)) {
                     continue;
                 }
                 match *cell == RowCell::MISSING {
@@ -46,7 +73,7 @@ pub(super) fn fill(
                 }
             }
         }
-        filled
+        Some(filled)
     });
     FilledRows {
         rows: filled.collect(),

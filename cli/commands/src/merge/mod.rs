@@ -147,7 +147,7 @@ impl MergeCommand {
             None => output::resolve_table(client, &plan, &progress)?,
         };
         let table_hash = resolved.hash;
-        let table = output::write_table(resolved, &plan, &matched)?;
+        let table = output::write_table(resolved, &plan, &mut matched)?;
         matched.forget_absent_rows(&table.subjects);
         let rows = output::write_crosswalk(&plan, &matched, &published, &table)?;
         let kept = correcting.in_force(&known, &matched, &published, &table)?;

@@ -67,7 +67,7 @@ pub(super) fn resolve_table(
 pub(super) fn write_table(
     ResolvedTable { spool, .. }: ResolvedTable,
     plan: &PlanFile,
-    matched: &MatchedRows,
+    matched: &mut MatchedRows,
 ) -> Result<WrittenTable, CommandFailure> {
     let (settings, path) = (&plan.plan.settings, &plan.out);
     warnings(&spool.meta)
@@ -104,8 +104,8 @@ pub(super) fn write_table(
     if matched.has_references() {
         let all = rows.collect::<Result<Vec<_>, _>>()?;
         let subjects = all.iter().map(|it| subject_of(it));
-        written.subjects.extend(subjects.clone().map(str::to_owned));
-        let filled = look_ups::fill(&all, &matched.looked_up_rows(subjects), &columns);
+        written.subjects.extend(subjects.map(str::to_owned));
+        let filled = look_ups::fill(&all, &columns, matched);
         written.hidden_look_ups = filled.hidden;
         rows = Box::new(filled.rows.into_iter().map(Ok));
     }

@@ -124,7 +124,7 @@ impl MergeSummary<'_> {
         (!columns.is_empty()).then(|| {
             let cells = counted(columns.values().sum(), "looked-up value");
             format!(
-                "{cells}, where the row has its own; most in {}",
+                "{cells}, where the row has another; most in {}",
                 largest(columns)
             )
         })

@@ -12,18 +12,19 @@ use super::formats::standardise;
 use super::look_ups;
 use super::rivals::SeparateColumn;
 use super::{
-    MergeSettings, PlanAddition, PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields,
+    MergePlan, MergeSettings, PlanAddition, PlanEntry, PlannedFile, RepeatedKeys, TablePlace,
+    fields,
 };
 use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler, SourceTally};
-use crate::rows::key_reading::{KeyPart, shown_order};
+use crate::rows::key_reading::shown_order;
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
 use common::failure::CommandFailure;
 use common::text::harmless;
 use dates::DateOrder;
 use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
-use matching::{JoinedNames, RowTable};
+use matching::{JoinedNames, RowTable, StatedValue};
 use signing::key_folder::as_read;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -128,7 +129,8 @@ impl DraftedFile {
         let mut rows = SourceRows::of(&self.file, settings, std::mem::take(&mut self.rows));
         rows.key_parts = self.key_parts();
         let mut profiles = self.profiles.values().flatten();
-        rows.date_order = profiles.find_map(ColumnProfile::date_order);
+        let kept = self.file.place.key_date_order;
+        rows.date_order = kept.or_else(|| profiles.find_map(ColumnProfile::date_order));
         rows.key_predicates = rows.key_parts.iter().flatten().cloned().collect();
         rows
     }
@@ -142,42 +144,34 @@ impl DraftedFile {
         distinct.into_iter().map(|(key, _)| key).collect()
     }
 
-    /// Writes down the order of days and the decimal mark by which the shared key is read. A later
-    /// edition may not show them, and its rows must keep their subjects.
-    pub(super) fn key_conventions(&self, settings: &MergeSettings) -> Vec<PlanAddition> {
-        let mapping = &self.file.mapping;
-        if mapping.subject.prefix() != settings.prefix || settings.is_before_0_4() {
-            return Vec::new();
+    /// Writes down the order of day and month that the shared key or the ids of a look-up show. A
+    /// later edition may not show it, and its rows must keep their subjects and their joins.
+    pub(super) fn key_date_order(&self, plan: &MergePlan) -> Option<PlanAddition> {
+        let PlannedFile { place, mapping } = &self.file;
+        let settings = &plan.settings;
+        if mapping.date_order.is_some() || settings.is_before_0_4() {
+            return None;
         }
-        let predicates = self.key_parts();
         let rows = self.rows.iter().filter_map(|it| it.content.as_ref().ok());
-        let parts = rows.flat_map(|row| {
-            let key = row.key.strip_prefix(&settings.prefix).unwrap_or_default();
-            let parts = key.splitn(predicates.len(), '/').zip(&predicates);
-            parts.map(|(text, predicate)| KeyPart {
-                text,
-                predicate: predicate.as_deref(),
-                cells: &row.cells,
-            })
+        let count = self.file.shared_key(&settings.prefix).len();
+        let keys = (rows.clone()).filter_map(|it| it.key.strip_prefix(&settings.prefix));
+        let links = plan.files.iter().flat_map(|it| it.place.link_predicates());
+        let links = BTreeSet::from_iter(links);
+        let cells = rows.filter(|_| !links.is_empty()).flat_map(|it| &it.cells);
+        let ids = cells.filter(|it| links.contains(&*it.predicate));
+        let ids = ids.filter_map(|it| match it.value.stated() {
+            StatedValue::Text(text) => Some(text),
+            StatedValue::Number(_) => None,
         });
-        let addition = |guess: &str, entry| PlanAddition {
-            guess: format!("the keys of {} have {guess}", self.file.source()),
-            entries: vec![entry],
+        let shown = shown_order(keys.flat_map(|it| it.splitn(count, '/')).chain(ids));
+        let (order, first) = match shown.filter(|_| shown != place.key_date_order)? {
+            DateOrder::Dmy => ("dmy", "day"),
+            DateOrder::Mdy => ("mdy", "month"),
         };
-        let order = shown_order(parts.clone().map(|it| it.text));
-        let order = (order.filter(|_| mapping.date_order.is_none())).map(|order| match order {
-            DateOrder::Dmy => addition("the day first", self.entry(&["date_order"], "dmy")),
-            DateOrder::Mdy => addition("the month first", self.entry(&["date_order"], "mdy")),
-        });
-        let comma = parts.filter_map(KeyPart::shown_decimal_comma).next();
-        let comma = (comma.filter(|_| mapping.decimal_comma.is_none())).map(|is_comma| {
-            let mark = match is_comma {
-                true => "a decimal comma",
-                false => "a decimal point",
-            };
-            addition(mark, self.entry(&["decimal_comma"], is_comma))
-        });
-        order.into_iter().chain(comma).collect()
+        Some(PlanAddition {
+            guess: format!("the keys of {} have the {first} first", self.file.source()),
+            entries: vec![self.entry(&["key_date_order"], order)],
+        })
     }
 
     /// For each column of the key, the predicate that has its cells, if any does.

@@ -186,8 +186,8 @@ impl PlanFile {
             file.survey()?;
         }
         let surveyed = file.surveyed.iter();
-        let conventions = surveyed.flat_map(|it| it.key_conventions(&file.plan.settings));
-        if file.add(conventions.collect())? {
+        let orders = surveyed.filter_map(|it| it.key_date_order(&file.plan));
+        if file.add(orders.collect())? {
             file.survey()?;
         }
         progress.finish();

@@ -204,7 +204,7 @@ impl NamedTable<'_> {
             .column(name)
             .into_iter()
             .flat_map(|it| self.table.texts(it));
-        texts.map(|it| it.trim_start_matches('0').to_lowercase())
+        texts.map(|it| without_groups(it.trim_start_matches('0')).to_lowercase())
     }
 
     /// The values of a column; `None` if one of them repeats.
@@ -227,6 +227,15 @@ impl NamedTable<'_> {
             || thing
                 .strip_suffix('y')
                 .is_some_and(|it| name == format!("{it}ies"))
+    }
+}
+
+/// Removes the marks from a number like `1.000`, whose digits may be in groups of three.
+fn without_groups(text: &str) -> String {
+    let is_group = |it: &str| it.len() == 3 && it.bytes().all(|it| it.is_ascii_digit());
+    match text.split([',', '.']).skip(1).all(is_group) {
+        true => text.replace([',', '.'], ""),
+        false => text.to_owned(),
     }
 }
 

@@ -6,6 +6,7 @@ use super::foreign_keys::{KeyNames, NamedTable, PossibleReference, letters};
 use crate::rows::shared_key::are_many_repeats;
 use intake::is_id;
 use matching::SourceColumn;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A file whose rows refer to those of another. Files are given by their indexes in the plan.
@@ -67,6 +68,26 @@ pub(super) fn find(
             }));
         }
     }
+    without_circles(found, files)
+}
+
+/// Leaves out the look-ups that would close a circle, as that of a department's manager does if
+/// employees look up departments. Those of longer files stay.
+fn without_circles(mut found: Vec<FileLookUp>, files: &[DraftedFile]) -> Vec<FileLookUp> {
+    let mut pairs = Vec::from_iter(found.iter().map(|it| [it.from, it.to]));
+    pairs.sort_by_cached_key(|[from, _]| Reverse(files.get(*from).map(|it| it.keys().len())));
+    let mut kept = BTreeSet::new();
+    for [from, to] in pairs {
+        let mut reached = BTreeSet::from([to]);
+        for _ in files {
+            let steps = kept
+                .iter()
+                .filter(|[from, _]: &&[_; 2]| reached.contains(from));
+            reached.extend(Vec::from_iter(steps.map(|[_, to]| *to)));
+        }
+        kept.extend((!reached.contains(&from)).then_some([from, to]));
+    }
+    found.retain(|it| kept.contains(&[it.from, it.to]));
     found
 }
 

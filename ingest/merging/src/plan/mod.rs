@@ -14,6 +14,7 @@ mod look_ups;
 pub(crate) mod rivals;
 
 use crate::SCORE_STACKING;
+use dates::DateOrder;
 use importer::{HeaderLine, TableOptions};
 use intake::{ColumnRule, LegacyEncoding, Mapping};
 use model::editions::ContentDigest;
@@ -105,6 +106,8 @@ pub struct TablePlace {
     /// The predicates by which the rows of other files refer to those of this one, separated by
     /// commas.
     pub(crate) looked_up_by: Option<String>,
+    /// The order of day and month in the keys of the last edition that showed one.
+    pub(crate) key_date_order: Option<DateOrder>,
     /// The encoding of the file, unless that is Unicode.
     pub(crate) encoding: Option<LegacyEncoding>,
     /// Whether each row's number is added to its subject, since no column identifies the rows.

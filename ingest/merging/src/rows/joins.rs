@@ -3,6 +3,7 @@
 //! A merged row is shown under one of its subjects, its id. It keeps the id that it had, even if
 //! the row from which the id came is gone.
 
+use super::references::FileLink;
 use super::source::SourceRows;
 use crate::aliases::{AliasKind, NamePair};
 use matching::{JoinedNames, ProposedAlias};
@@ -140,13 +141,18 @@ impl<'a> RowGroups<'a> {
     }
 
     /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them.
-    /// Their row must have no periods, and its members with other hosts must have other columns,
-    /// which `columns` gives their preferred names.
+    /// Their row must have no periods, unless the `links` to it change over time. Its members with
+    /// other hosts must have other columns, which `columns` gives their preferred names.
     pub(super) fn take_references(
         &self,
         hosts: &mut BTreeMap<String, Vec<String>>,
         columns: &JoinedNames,
+        links: &[FileLink],
     ) -> BTreeMap<String, Vec<String>> {
+        let is_series = |file: &usize| {
+            self.files.get(*file).is_some_and(|it| it.has_periods)
+                && !links.iter().any(|it| it.to == *file && it.changes)
+        };
         let mut rows = BTreeMap::from_iter(hosts.keys().map(|it| (self.root(it), Vec::new())));
         for subject in self.subjects.0.keys().filter(|_| !hosts.is_empty()) {
             if let Some(members) = rows.get_mut(self.root(subject)) {
@@ -157,7 +163,8 @@ impl<'a> RowGroups<'a> {
         let needs_copies = |subject: &str, members: &[&str]| {
             let own = hosts.get(subject);
             let mut others = members.iter().filter(|it| hosts.get(**it) != own);
-            self.files_of(subject).any(|it| it.has_periods)
+            let mut files = self.subjects.0.get(subject).into_iter().flatten();
+            files.any(is_series)
                 || own.is_some_and(|all| {
                     !all.iter().all(stays)
                         || others.any(|it| self.share_column(subject, it, columns))

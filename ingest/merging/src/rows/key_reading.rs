@@ -2,7 +2,7 @@
 //! files mean them. No I/O.
 
 use super::source::{SourceRows, SourceThing};
-use crate::profile::cells::{HeldCell, HeldValue};
+use crate::profile::cells::HeldValue;
 use dates::{DateOrder, ReadDay};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,23 +13,12 @@ pub(super) struct DayReading {
     pub(super) note: Option<String>,
 }
 
-/// The text of one cell of a key, in its row.
-#[derive(Clone, Copy)]
-pub(crate) struct KeyPart<'r> {
-    pub(crate) text: &'r str,
-    /// The predicate of the one of `cells` that has the text's value.
-    pub(crate) predicate: Option<&'r str>,
-    pub(crate) cells: &'r [HeldCell],
-}
-
 /// The evidence that one file has for the order of day and month in its keys.
 struct ShownDays<'f> {
     file: &'f SourceRows,
     orders: Vec<DateOrder>,
     /// The first key that has two readings.
     open_key: Option<&'f str>,
-    /// The first key that has only the reading which the plan rules out.
-    odd_key: Option<&'f str>,
     has_days: bool,
 }
 
@@ -63,8 +52,8 @@ pub(super) fn spell_out(files: &mut [SourceRows]) {
 }
 
 /// Decides the order of day and month for each of the files that are joined by the given keys. It
-/// is that of the plan, or else the one that the keys show, or else that of the file's other dates.
-/// A file that shows none follows the others, if they agree.
+/// is that of the plan, or else the one that the keys show or last showed, or else that of the
+/// file's other dates. A file that shows none follows the others, if they agree.
 pub(super) fn day_readings<'f, Keys: Iterator<Item = &'f str>>(
     files: impl Iterator<Item = (&'f SourceRows, Keys)>,
 ) -> Vec<DayReading> {
@@ -91,13 +80,6 @@ pub(super) fn day_readings<'f, Keys: Iterator<Item = &'f str>>(
                 key.replace("%2F", "/")
             )
         });
-        let note = note.or_else(|| {
-            Some(format!(
-                "{}: the key {:?} contradicts the plan's `date_order`, which other keys follow",
-                own.file.source,
-                own.odd_key?.replace("%2F", "/")
-            ))
-        });
         let order = own.order().or(model.map(|(_, order)| order));
         DayReading { order, note }
     };
@@ -108,14 +90,9 @@ impl<'f> ShownDays<'f> {
     fn of(file: &'f SourceRows, keys: impl Iterator<Item = &'f str>) -> Self {
         let mut orders = Vec::new();
         let mut open_key = None;
-        let mut odd_key = None;
         for key in keys {
             match order_of(key) {
-                Some(order) if !orders.contains(&order) => {
-                    orders.push(order);
-                    let is_odd = file.planned_order.is_some_and(|it| it != order);
-                    odd_key = odd_key.or(is_odd.then_some(key));
-                }
+                Some(order) if !orders.contains(&order) => orders.push(order),
                 Some(_) => {}
                 None if open_key.is_some() => {}
                 None => open_key = with_plain_day(key, Some(DateOrder::Dmy)).map(|_| key),
@@ -129,7 +106,6 @@ impl<'f> ShownDays<'f> {
             file,
             orders,
             open_key,
-            odd_key,
             has_days,
         }
     }
@@ -206,13 +182,8 @@ fn parts_of<'t>(
 /// The key of a thing with one meaning in each part; `None` if it has that already.
 fn spelled_out(thing: &SourceThing, file: &SourceRows, order: Option<DateOrder>) -> Option<String> {
     let parts = || parts_of(thing, file).zip(&file.key_parts);
-    let plain = |(text, predicate): (&str, &Option<String>)| {
-        let part = KeyPart {
-            text,
-            predicate: predicate.as_deref(),
-            cells: &thing.cells,
-        };
-        with_plain_day(text, order).or_else(|| Some(part.number()?.to_string()))
+    let plain = |(part, predicate): (&str, &Option<String>)| {
+        with_plain_day(part, order).or_else(|| plain_number(part, thing, predicate.as_deref()?))
     };
     parts().find_map(plain)?;
     let parts = parts().map(|it| plain(it).unwrap_or_else(|| it.0.to_owned()));
@@ -223,27 +194,24 @@ fn spelled_out(thing: &SourceThing, file: &SourceRows, order: Option<DateOrder>)
     ))
 }
 
-impl KeyPart<'_> {
-    /// Whether the decimal mark is a comma, if the text has two readings and is not read as a
-    /// program reads it.
-    pub(crate) fn shown_decimal_comma(self) -> Option<bool> {
-        let number = self.number()?;
-        let grouped = self.text.replacen([',', '.'], "", 1).parse::<i64>().ok()?;
-        let is_grouped = number.to_string() == grouped.to_string();
-        let has_comma = self.text.contains(',');
-        (has_comma || is_grouped).then_some(has_comma != is_grouped)
+/// The number in the cell of a key's part, if countries differ in what its marks mean.
+fn plain_number(part: &str, thing: &SourceThing, predicate: &str) -> Option<String> {
+    let has_group = part
+        .split_once([',', '.'])
+        .is_some_and(|(_, rest)| rest.len() == 3 || rest.contains([',', '.']));
+    let is_bare = part
+        .chars()
+        .all(|it| it.is_ascii_digit() || ",.-".contains(it));
+    if !is_bare || !has_group {
+        return None;
     }
-
-    /// The number in the cell, if countries differ in what the marks of its text mean.
-    fn number(self) -> Option<f64> {
-        let has_group = (self.text.split_once([',', '.']))
-            .is_some_and(|(_, rest)| rest.len() == 3 || rest.contains([',', '.']));
-        let is_bare = (self.text.chars()).all(|it| it.is_ascii_digit() || ",.-".contains(it));
-        let predicate = self.predicate.filter(|_| is_bare && has_group)?;
-        let cell = self.cells.iter().find(|it| *it.predicate == *predicate)?;
-        match cell.value {
-            HeldValue::Number(bits) => Some(f64::from_bits(bits)),
-            HeldValue::Text(_) => None,
-        }
+    match thing
+        .cells
+        .iter()
+        .find(|it| *it.predicate == *predicate)?
+        .value
+    {
+        HeldValue::Number(bits) => Some(f64::from_bits(bits).to_string()),
+        HeldValue::Text(_) => None,
     }
 }

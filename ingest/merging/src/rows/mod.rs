@@ -19,7 +19,7 @@ mod tests;
 mod widened;
 
 pub use crosswalk::FileRowCounts;
-pub use looked_up::LookedUpRows;
+pub use looked_up::{LookedUpRows, ResolvedRow, TakenRow};
 
 use crate::SCORE_DOUBTFUL;
 use crate::aliases::{AliasKind, NamePair, names};
@@ -31,7 +31,7 @@ use matching::{
     CandidateCache, JoinedNames, KnownNames, MatchTerms, ProposedAlias, RowTable, StatedCell,
     SuspectSubject,
 };
-use references::PlannedLookUps;
+use references::{FileLink, PlannedLookUps};
 use serde::{Deserialize, Serialize};
 use source::{SourceRows, SourceThing};
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,6 +105,10 @@ pub struct MatchedRows {
     pub(crate) claim_counts: Vec<u64>,
     /// Maps each subject that is stored once and looked up to the subjects that refer to it.
     pub(crate) references: BTreeMap<String, Vec<String>>,
+    /// The look-ups that the plan names, if they are by reference.
+    links: Vec<FileLink>,
+    /// The pairs of groups that people have told apart, in both orders.
+    refused: BTreeSet<[String; 2]>,
     /// The groups of predicates that people have joined.
     columns: JoinedNames,
     /// The aliases that the merge needs.
@@ -174,7 +178,7 @@ impl MatchedRows {
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
         let mut table = RowTable::default();
-        let planned = PlannedLookUps::of(&files, settings, known);
+        let planned = PlannedLookUps::of(&files, settings, known, &terms);
         let mut key_notes = key_notes::on_shared_keys(&files, settings);
         key_notes.extend(planned.notes.iter().cloned());
         key_notes.extend(key_notes::on_spellings(&planned.doubly_spelt));
@@ -206,10 +210,12 @@ impl MatchedRows {
         doubtful.sort_by(|one, other| other.score.total_cmp(&one.score));
         doubtful.retain(|it| !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to)));
         let mut hosts = groups.hosts(&mut look_ups, settings.look_ups_by_reference);
+        let mut links = planned.links;
         let references = match settings.look_ups_by_reference {
-            true => groups.take_references(&mut hosts, &terms.columns.same),
+            true => groups.take_references(&mut hosts, &terms.columns.same, &links),
             false => BTreeMap::new(),
         };
+        links.retain(|_| settings.look_ups_by_reference);
         let looked_up_keys = references.keys().filter(|it| groups.is_keyed(it));
         let keyed = groups.shared_subjects() + looked_up_keys.count() as u64;
         let is_stored = |it: &str| {
@@ -256,6 +262,8 @@ impl MatchedRows {
             widened: BTreeMap::new(),
             parted: Vec::new(),
             references,
+            links,
+            refused: BTreeSet::new(),
             columns: names(&known.joined, AliasKind::Predicate).collect(),
             suspects: matches.suspects,
             kept: KeptSubjects {
@@ -271,6 +279,9 @@ impl MatchedRows {
             doubtful,
             doubtful_ids: Vec::new(),
         };
+        let refused = names(&known.refused, AliasKind::Subject).flat_map(|[a, b]| [[a, b], [b, a]]);
+        let refused = refused.map(|pair| pair.map(|it| this.groups.root(it).to_owned()));
+        this.refused = refused.collect();
         this.outcome.joined = this.joined_counts();
         this.widened = mixed.widened(&this.groups);
         this.parted = [this.parted_pairs(known), parted_by_case].concat();
@@ -292,11 +303,6 @@ impl MatchedRows {
     pub fn copied_rows(&self) -> u64 {
         let things = self.files.iter().flat_map(|it| &it.things);
         things.filter(|it| it.hosts.len() > 1).count() as u64
-    }
-
-    /// Whether any row is stored once, and shown in the rows that look it up.
-    pub fn has_references(&self) -> bool {
-        !self.references.is_empty()
     }
 
     /// The subjects of the rows that show a thing's cells.

@@ -9,12 +9,16 @@ use super::shared_key::KeyCase;
 use super::source::{SourceRows, SourceThing};
 use crate::aliases::{AliasKind, names};
 use crate::plan::MergeSettings;
-use matching::{ProposedAlias, StatedValue};
+use dates::DateOrder;
+use matching::{MatchTerms, ProposedAlias, StatedValue};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The look-ups that the plan asks for.
 #[derive(Default)]
 pub(super) struct PlannedLookUps {
+    pub(super) links: Vec<FileLink>,
+    /// The rows that the links pair, by the files' cells and the decisions on them.
     pub(super) pairs: Vec<ProposedAlias>,
     /// The ids that name several rows of a file, and so none of them.
     pub(super) ambiguous: BTreeSet<String>,
@@ -28,6 +32,27 @@ pub(super) struct PlannedLookUps {
     is_by_key: bool,
 }
 
+/// How the rows of one file name those of another. Files are given by their indexes in the plan.
+#[derive(Debug)]
+pub(super) struct FileLink {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) predicates: Vec<String>,
+    /// Whether any row has several ids, as one may that has periods.
+    pub(super) changes: bool,
+    /// The order of day and month in the referring ids.
+    order: Option<DateOrder>,
+    /// The values that the referring file spells in several ways, which makes them different keys.
+    doubly_spelt: BTreeSet<String>,
+    rows: Arc<RowsById>,
+}
+
+/// The values that curators have decided, under the preferred names of their rows and columns.
+struct DecidedValues<'k> {
+    terms: &'k MatchTerms,
+    values: BTreeMap<[&'k str; 2], &'k str>,
+}
+
 /// What a file has to do with the look-ups.
 #[derive(Clone, Default)]
 struct FileRole {
@@ -38,42 +63,67 @@ struct FileRole {
 }
 
 /// The rows of a file that is looked up, by their ids. An id that several rows have names none.
-struct RowsById<'f> {
+#[derive(Debug)]
+struct RowsById {
     is_keyed: bool,
     case: KeyCase,
-    as_written: BTreeMap<Vec<String>, Option<&'f str>>,
-    by_value: BTreeMap<String, Option<&'f str>>,
+    as_written: BTreeMap<Vec<String>, Option<String>>,
+    by_value: BTreeMap<String, Option<String>>,
 }
 
 /// The ids that one file has in the columns of a look-up, each with the subject of its row.
 struct FileIds<'f> {
     file: &'f SourceRows,
+    /// The file's index in the plan.
+    place: usize,
     ids: Vec<(Vec<String>, &'f str)>,
+    order: Option<DateOrder>,
 }
 
 impl PlannedLookUps {
-    pub(super) fn of(files: &[SourceRows], settings: &MergeSettings, known: &KnownRows) -> Self {
+    pub(super) fn of(
+        files: &[SourceRows],
+        settings: &MergeSettings,
+        known: &KnownRows,
+        terms: &MatchTerms,
+    ) -> Self {
         let refused = BTreeSet::from_iter(names(&known.refused, AliasKind::Subject));
+        let decided = DecidedValues::of(known, terms);
         let mut this = Self::default();
         let mut roles = vec![FileRole::default(); files.len()];
-        for target in files.iter().filter(|it| !it.looked_up_by.is_empty()) {
+        let targets = files.iter().enumerate();
+        for (to, target) in targets.filter(|(_, it)| !it.looked_up_by.is_empty()) {
             let predicates = &target.looked_up_by;
-            let mut sides = vec![FileIds::of_looked_up(target)];
+            let mut sides = vec![FileIds::of_looked_up(target, to)];
             let kind = files.iter().position(|it| it.looked_up_by == *predicates);
             this.is_by_key |= target.is_keyed;
-            for (file, role) in files.iter().zip(&mut roles) {
+            for (place, (file, role)) in files.iter().zip(&mut roles).enumerate() {
                 if file.looked_up_by == *predicates {
                     role.kind = kind;
                 } else if refers(file, predicates) {
                     role.refers = true;
-                    let ids = ids(file.things.iter(), predicates, known).collect();
-                    sides.push(FileIds { file, ids });
+                    sides.push(FileIds {
+                        file,
+                        place,
+                        ids: ids(file.things.iter(), predicates, Some(&decided)).collect(),
+                        order: None,
+                    });
                 }
             }
             this.notes.extend(spell_out_days(&mut sides));
-            let rows = RowsById::of(sides.remove(0), settings);
+            let rows = Arc::new(RowsById::of(sides.remove(0), settings));
             for side in sides {
-                this.look_up(&side.ids, &rows, predicates, known);
+                let link = FileLink {
+                    from: side.place,
+                    to,
+                    predicates: predicates.clone(),
+                    changes: (side.file.things.iter()).any(|it| has_several_ids(it, predicates)),
+                    order: side.order,
+                    doubly_spelt: side.doubly_spelt(&rows, predicates, &decided),
+                    rows: Arc::clone(&rows),
+                };
+                this.look_up(&side.ids, &link);
+                this.links.push(link);
             }
         }
         this.pairs.retain(|ProposedAlias { from, to, .. }| {
@@ -92,38 +142,17 @@ impl PlannedLookUps {
     }
 
     /// Pairs the rows of one file, given by their `ids`, with the rows that they refer to.
-    fn look_up(
-        &mut self,
-        ids: &[(Vec<String>, &str)],
-        rows: &RowsById<'_>,
-        predicates: &[String],
-        known: &KnownRows,
-    ) {
-        let is_decided = |subject: &str| {
-            let decided = known.decided.get(subject);
-            decided.is_some_and(|all| predicates.iter().any(|it| all.contains_key(it)))
-        };
-        let mut spellings = BTreeMap::<_, BTreeSet<_>>::new();
-        for (id, _) in ids
-            .iter()
-            .filter(|(_, it)| rows.is_keyed && !is_decided(it))
-        {
-            spellings.entry(rows.value_of(id)).or_default().insert(id);
-        }
+    fn look_up(&mut self, ids: &[(Vec<String>, &str)], link: &FileLink) {
         for (id, to) in ids {
-            let value = rows.value_of(id);
-            // Spellings of a shared key that one file uses side by side are different keys.
-            let is_one_key = spellings.get(&value).is_none_or(|it| it.len() == 1);
-            let by_value = || rows.by_value.get(&value).filter(|_| is_one_key);
-            match rows.as_written.get(id).or_else(by_value) {
+            match link.entry(id) {
                 Some(Some(from)) => self.pairs.push(ProposedAlias {
-                    from: (*from).to_owned(),
+                    from: from.clone(),
                     to: (*to).to_owned(),
                     score: 1.0,
-                    reason: format!("same: {}", predicates.join(", ")),
+                    reason: format!("same: {}", link.predicates.join(", ")),
                 }),
                 Some(None) => self.ambiguous.extend([id.join("/")]),
-                None if rows.by_value.contains_key(&value) => {
+                None if link.rows.by_value.contains_key(&link.rows.value_of(id)) => {
                     self.doubly_spelt.insert(id.join("/"));
                 }
                 None => {}
@@ -139,14 +168,72 @@ impl PlannedLookUps {
     }
 }
 
+impl FileLink {
+    /// The subject of the one row that an id names, given as the referring file writes it.
+    pub(super) fn row_of(&self, id: &[String]) -> Option<&str> {
+        let plain = |part: &String| with_plain_day(part, self.order).unwrap_or(part.clone());
+        self.entry(&Vec::from_iter(id.iter().map(plain)))?
+            .as_deref()
+    }
+
+    /// The entry for an id whose days are spelled out.
+    fn entry(&self, id: &[String]) -> Option<&Option<String>> {
+        self.rows.as_written.get(id).or_else(|| {
+            let value = self.rows.value_of(id);
+            let row = self.rows.by_value.get(&value);
+            row.filter(|_| !self.doubly_spelt.contains(&value))
+        })
+    }
+}
+
+impl<'k> DecidedValues<'k> {
+    fn of(known: &'k KnownRows, terms: &'k MatchTerms) -> Self {
+        let mut values = BTreeMap::new();
+        for (subject, cells) in &known.decided {
+            let row = terms.rows.same.root(subject);
+            for (predicate, value) in cells {
+                values.insert([row, terms.columns.same.root(predicate)], value.as_str());
+            }
+        }
+        Self { terms, values }
+    }
+
+    fn get(&self, subject: &str, predicate: &str) -> Option<String> {
+        let MatchTerms { rows, columns, .. } = self.terms;
+        let cell = [rows.same.root(subject), columns.same.root(predicate)];
+        self.values.get(&cell).map(|it| (*it).to_owned())
+    }
+}
+
 impl<'f> FileIds<'f> {
-    fn of_looked_up(file: &'f SourceRows) -> Self {
+    fn of_looked_up(file: &'f SourceRows, place: usize) -> Self {
         let copies = BTreeSet::from_iter(file.copies.values().flatten());
         let things = file.things.iter().enumerate();
         let things = things.filter(|(at, it)| !copies.contains(at) && !file.lacks_key(it));
         let things = things.map(|(_, it)| it);
-        let ids = ids(things, &file.looked_up_by, &KnownRows::default()).collect();
-        Self { file, ids }
+        Self {
+            file,
+            place,
+            ids: ids(things, &file.looked_up_by, None).collect(),
+            order: None,
+        }
+    }
+
+    /// The values of a shared key that the file itself spells in several ways.
+    fn doubly_spelt(
+        &self,
+        rows: &RowsById,
+        predicates: &[String],
+        decided: &DecidedValues<'_>,
+    ) -> BTreeSet<String> {
+        let is_decided = |row| predicates.iter().any(|it| decided.get(row, it).is_some());
+        let mut spellings = BTreeMap::<_, BTreeSet<_>>::new();
+        let ids = self.ids.iter().filter(|_| rows.is_keyed);
+        for (id, _) in ids.filter(|(_, row)| !is_decided(row)) {
+            spellings.entry(rows.value_of(id)).or_default().insert(id);
+        }
+        spellings.retain(|_, all| all.len() > 1);
+        spellings.into_keys().collect()
     }
 
     fn parts(&self) -> impl Iterator<Item = &str> {
@@ -154,8 +241,8 @@ impl<'f> FileIds<'f> {
     }
 }
 
-impl<'f> RowsById<'f> {
-    fn of(FileIds { file, ids }: FileIds<'f>, settings: &MergeSettings) -> Self {
+impl RowsById {
+    fn of(FileIds { file, ids, .. }: FileIds<'_>, settings: &MergeSettings) -> Self {
         let written = Vec::from_iter(ids.iter().map(|(id, _)| id.join("/")));
         let mut this = Self {
             is_keyed: file.is_keyed,
@@ -167,11 +254,11 @@ impl<'f> RowsById<'f> {
             let by_value = this.by_value.entry(this.value_of(&id));
             by_value
                 .and_modify(|it| *it = None)
-                .or_insert(Some(subject));
+                .or_insert(Some(subject.to_owned()));
             this.as_written
                 .entry(id)
                 .and_modify(|it| *it = None)
-                .or_insert(Some(subject));
+                .or_insert(Some(subject.to_owned()));
         }
         this
     }
@@ -188,6 +275,7 @@ fn spell_out_days(sides: &mut [FileIds<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
     for (side, DayReading { order, note }) in sides.iter_mut().zip(readings) {
         notes.extend(note);
+        side.order = order;
         for part in side.ids.iter_mut().flat_map(|(id, _)| id) {
             if let Some(plain) = with_plain_day(part, order) {
                 *part = plain;
@@ -201,10 +289,15 @@ fn spell_out_days(sides: &mut [FileIds<'_>]) -> Vec<String> {
 fn refers(file: &SourceRows, predicates: &[String]) -> bool {
     let is_key = file.key_predicates == BTreeSet::from_iter(predicates.iter().cloned());
     let are_own = is_key && file.key_counts().values().all(|it| *it == 1);
-    let has_id = ids(file.things.iter(), predicates, &KnownRows::default())
-        .next()
-        .is_some();
+    let has_id = ids(file.things.iter(), predicates, None).next().is_some();
     has_id && !file.shares_subjects && !are_own
+}
+
+fn has_several_ids(thing: &SourceThing, predicates: &[String]) -> bool {
+    predicates.iter().any(|predicate| {
+        let mut cells = thing.cells.iter().filter(|it| *it.predicate == **predicate);
+        (cells.next()).is_some_and(|first| cells.any(|it| it.value != first.value))
+    })
 }
 
 /// The values of `predicates` in each thing that has them all, with the thing's subject. A
@@ -212,13 +305,12 @@ fn refers(file: &SourceRows, predicates: &[String]) -> bool {
 fn ids<'f>(
     things: impl Iterator<Item = &'f SourceThing>,
     predicates: &[String],
-    known: &KnownRows,
+    decided: Option<&DecidedValues<'_>>,
 ) -> impl Iterator<Item = (Vec<String>, &'f str)> {
     things.filter_map(move |SourceThing { cells, subject, .. }| {
-        let decided = known.decided.get(subject);
         let value = |predicate: &String| {
-            if let Some(decided) = decided.and_then(|it| it.get(predicate)) {
-                return Some(decided.clone());
+            if let Some(decided) = decided.and_then(|it| it.get(subject, predicate)) {
+                return Some(decided);
             }
             let cell = cells.iter().find(|it| *it.predicate == **predicate)?;
             Some(match cell.value.stated() {

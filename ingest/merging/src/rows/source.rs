@@ -29,7 +29,7 @@ pub(crate) struct SourceRows {
     pub(crate) key_parts: Vec<Option<String>>,
     /// The order of day and month that the plan has.
     pub(crate) planned_order: Option<DateOrder>,
-    /// That order, or the one that the file's dates show.
+    /// The order that the file's keys last showed, or else its other dates.
     pub(crate) date_order: Option<DateOrder>,
     /// Says how the days in the keys are read, if the file does not show that.
     pub(crate) day_note: Option<String>,

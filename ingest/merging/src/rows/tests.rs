@@ -231,29 +231,12 @@ fn a_file_that_shows_no_order_of_days_follows_the_other_until_it_shows_its_own()
 fn a_key_keeps_its_subject_and_its_join_when_its_file_no_longer_shows_the_order_of_days() {
     let folder = PlanFolder::on("k");
     let known = &mut KnownRows::default();
-    for more in ["13/02/2026 10:00,4\n", "", "02/13/2026 10:00,4\n"] {
+    for more in ["13/02/2026 10:00,4\n", ""] {
         let one = format!("k,x\n01/02/2026 10:00,1\n02/01/2026 10:00,2\n{more}");
         let other = "k,y\n2026-02-01 10:00,7\n";
         let matched = folder.merge(&[("a.csv", &one), ("b.csv", other)], known);
         let ids = ["a", "b"].map(|it| id(&matched, it, 1));
         assert_eq!(ids, ["2026-02-01 10:00"; 2]);
-        let notes = matched.key_notes.concat();
-        assert_eq!(notes.contains("contradicts"), more.starts_with("02/13"));
-    }
-}
-
-#[test]
-fn a_key_keeps_its_join_when_its_file_no_longer_shows_the_decimal_mark() {
-    for editions in [
-        ["k;x\n1.000;1,5\n2.000;2\n", "k;x\n1.000;1\n2.000;2\n"],
-        ["k;x\n1,000;1.5\n2,000;2\n", "k;x\n1,000;1\n2,000;2\n"],
-    ] {
-        let folder = PlanFolder::on("k");
-        let known = &mut KnownRows::default();
-        for one in editions {
-            let matched = folder.merge(&[("a.csv", one), ("b.csv", "k,y\n1,7\n1000,8\n")], known);
-            assert_eq!(id(&matched, "a", 1), id(&matched, "b", 2), "{one}");
-        }
     }
 }
 

@@ -1,0 +1,122 @@
+//! Tests that a row of a merged table shows the row that its own resolved cell names.
+
+use crate::merge::{edit, read, row, with_files};
+use crate::support::folder::NodeFolder;
+
+const ORDERS: &str = "order_id,customer_id,total\nO1,C1,10\nO2,C1,20\nO3,C2,30\nO4,C2,40\n";
+const CUSTOMERS: &str = "customer_id,name,city\nC1,Acme,Oslo\nC2,Bor,Rome\nC3,Cob,Lima\n";
+
+fn merged(files: &[(&str, &str)], options: &str) -> NodeFolder {
+    let node = with_files();
+    files.iter().for_each(|(name, text)| node.write(name, text));
+    let names = Vec::from_iter(files.iter().map(|(name, _)| *name)).join(" ");
+    node.run(&format!("merge {names} {options}"));
+    node
+}
+
+/// The lines of the merged table after its header, without the subjects' prefix.
+fn lines(node: &NodeFolder) -> Vec<String> {
+    let table = read(node, "merged.csv").replace("merged://", "");
+    table.lines().skip(1).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_decided_id_moves_the_look_up_under_any_name_of_its_row_and_column() {
+    let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
+    node.run("alias add customer_id client --predicate");
+    node.run("alias add merged://orders/O1 merged://first");
+    node.run("decide merged://first client C3 --reason rebooked");
+    node.run("merge");
+    assert_eq!(row(&node, "first"), "O1,10,Cob,Lima,C3");
+    let crosswalk = read(&node, "merged.crosswalk.csv");
+    assert!(crosswalk.contains("customers.csv,3,merged://first,1.00,"));
+    assert!(!crosswalk.contains("customers.csv,1,merged://first"));
+}
+
+#[test]
+fn a_decision_for_a_period_changes_no_other_row() {
+    let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
+    node.run("decide merged://customers/C1 city Bergen --period 2019 --reason moved");
+    node.run("decide merged://orders/O3 customer_id C3 --period 2015 --reason sold");
+    node.run("merge");
+    let expected = [
+        "orders/O1,,O1,C1,10,Acme,Oslo",
+        "orders/O2,,O2,C1,20,Acme,Oslo",
+        "orders/O3,,O3,C2,30,Bor,Rome",
+        "orders/O3,2015,O3,C3,30,Cob,Lima",
+        "orders/O4,,O4,C2,40,Bor,Rome",
+        "customers/C1,2019,,C1,,Acme,Bergen",
+    ];
+    assert_eq!(lines(&node), expected);
+}
+
+#[test]
+fn each_period_of_a_row_looks_up_its_own_id() {
+    let stores = "store_id,year,region_id,sales\nS1,2025,R1,10\nS1,2026,R1,11\n\
+                  S2,2025,R1,20\nS2,2026,R2,21\nS3,2025,R1,30\nS3,2026,R1,31\n";
+    let by_year = "region_id,size 2025,size 2026\nR1,1,3\nR2,4,2\n";
+    for regions in ["region_id,size\nR1,1\nR2,2\n", by_year] {
+        let files = [("stores.csv", stores), ("regions.csv", regions)];
+        let node = merged(&files, "--on region_id");
+        let mut rows = lines(&node);
+        rows.retain(|it| it.contains("S2"));
+        let sizes = rows.iter().filter_map(|it| it.rsplit(',').next());
+        assert_eq!(Vec::from_iter(sizes), ["1", "2"], "{rows:?}");
+    }
+}
+
+#[test]
+fn the_nearer_row_and_the_earlier_file_go_first() {
+    let items = "item_id,order_id\nI1,O1\nI2,O1\nI3,O2\nI4,O2\n";
+    let orders = "order_id,customer_id,city\nO1,C1,Paris\nO2,C1,\nO3,C2,Bern\nO4,C2,Graz\n";
+    let billing = "customer_id,name,city\nC1,Zenith,Bergen\nC2,Bor,Rome\nC3,Cob,Lima\n";
+    let files = [
+        ("items.csv", items),
+        ("orders.csv", orders),
+        ("crm.csv", CUSTOMERS),
+        ("billing.csv", billing),
+    ];
+    let node = merged(&files, "");
+    edit(&node, "merged.toml", "\"orders_city\"", "\"city\"");
+    node.run("merge");
+    assert_eq!(row(&node, "items/I1"), "I1,O1,C1,Paris,Acme");
+    assert_eq!(row(&node, "items/I3"), "I3,O2,C1,Oslo,Acme");
+}
+
+#[test]
+fn files_that_refer_to_each_other_are_looked_up_one_way() {
+    let staff = "emp_id,name,dept_id\nE1,Ann,D1\nE2,Bob,D1\nE3,Cy,D2\nE4,Di,D2\nE5,Ed,D3\n";
+    let depts = "dept_id,title,emp_id\nD1,Ops,E1\nD2,Law,E3\nD3,Art,E1\n";
+    let node = merged(&[("staff.csv", staff), ("depts.csv", depts)], "");
+    let expected = [
+        "staff/E1,E1,Ann,D1,Ops,E1",
+        "staff/E2,E2,Bob,D1,Ops,E1",
+        "staff/E3,E3,Cy,D2,Law,E3",
+        "staff/E4,E4,Di,D2,Law,E3",
+        "staff/E5,E5,Ed,D3,Art,E1",
+    ];
+    assert_eq!(lines(&node), expected);
+}
+
+#[test]
+fn an_id_with_grouped_digits_is_a_look_up_like_any_other() {
+    let orders = "order_id;customer_id;total\nO1;1.000;1,5\nO2;1.000;2\nO3;1.250;3\nO4;1.250;4\n";
+    let customers = "customer_id,name\n1000,Acme\n1250,Bor\n";
+    let node = merged(&[("orders.csv", orders), ("customers.csv", customers)], "");
+    node.run("decide merged://orders/O1 customer_id 1250 --reason rebooked");
+    node.run("merge");
+    assert_eq!(row(&node, "orders/O1"), "O1,1250,1.5,Bor");
+}
+
+#[test]
+fn the_kept_order_of_days_applies_to_ids_and_to_no_other_column() {
+    let sales = "sale_id,time,due\nS1,01/02/2026 10:00,03/04/2026\nS2,01/02/2026 10:00,12/25/2026\n\
+                 S3,13/02/2026 10:00,\nS4,13/02/2026 10:00,\n";
+    let rates = "time,rate\n2026-01-02 10:00,1\n2026-02-01 10:00,2\n2026-02-13 10:00,3\n";
+    let node = merged(&[("sales.csv", sales), ("rates.csv", rates)], "--on time");
+    let expected = "S1,01/02/2026 10:00,2026-03-04,2";
+    assert_eq!(row(&node, "sales/S1"), expected);
+    node.write("sales.csv", sales.split("S3").next().unwrap());
+    node.run("merge");
+    assert_eq!(row(&node, "sales/S1"), expected);
+}
