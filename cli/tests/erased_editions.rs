@@ -568,3 +568,42 @@ fn imports_of_two_files_that_began_at_once_are_erased_separately() {
     let kept = shares.filter(|it| it.get("is_erased").is_none());
     assert_eq!(Vec::from_iter(kept.map(|it| &it["id"])), [&second]);
 }
+
+#[test]
+fn an_erased_epoch_supersedes_only_while_its_key_has_the_right() {
+    let node = NodeFolder::start();
+    node.run("identity add --name ann --out keys/ann.key");
+    node.run("identity add --name cat --out keys/cat.key");
+    node.run("agent curator add cat");
+    let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+    let old = id("record add epoch old --key ann");
+    id(&format!("assert p://ada phone x --epoch {old} --key ann"));
+    id("assert p://bob phone y --key ann");
+    let junk = id(&format!(
+        "record add epoch junk --supersedes {old} --key cat"
+    ));
+    node.run(&format!("record erase {junk} --yes"));
+    let table = |node: &NodeFolder| table_with(node, "--lens epoch_aware:recency");
+    assert_eq!(table(&node), "bob,y");
+    assert_eq!(table(&copy_of(&node, "--prefix p://")), "bob,y");
+    node.run("agent curator remove cat --withdraw");
+    assert_eq!(table(&node), "ada,x bob,y");
+}
+
+#[test]
+fn an_export_of_one_source_revives_no_value_that_its_author_has_replaced_or_ended() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+    let [first, second] = ["First", "Second"].map(|it| id(&format!("record add source {it}")));
+    for name in ["ada", "bob", "cy", "di"] {
+        id(&format!("assert p://{name} phone old --source {first}"));
+    }
+    id(&format!("assert p://ada phone new --source {second}"));
+    node.run("record value correct p://bob phone new");
+    node.run("record value end p://cy phone --period 2025-06-30");
+    let copy = copy_of(&node, &format!("--source {first}"));
+    assert_eq!(table_with(&copy, "--valid-at now"), "di,old");
+    let past = table_with(&copy, "--valid-at 2024");
+    assert_eq!(past.matches("old").count(), 2, "{past}");
+}

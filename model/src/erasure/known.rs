@@ -103,23 +103,39 @@ impl ErasureNotes {
         self.all.contains(&ErasureNote::Hash(hash))
     }
 
-    /// The first note that keeps the epoch `id` superseded as of a time, on a subject with this
-    /// `standing`. Returns its time and its id.
+    /// The first note that keeps the epoch `id` of these `authors` superseded as of a time, on a
+    /// subject with this `standing`. Returns its time and its id.
     pub fn successor_of(
         &self,
         id: RecordId,
+        authors: &[AgentId],
         standing: &AuthorStanding,
         as_of: Stamp,
     ) -> Option<(Stamp, RecordId)> {
-        let notes = self.evidence.get(&start_of(&id.0))?;
-        let curators = standing.curators.iter().copied().map(Some);
-        let counting = curators.chain([None]).filter_map(|curator| {
-            let note = ErasureNote::superseded_epoch(id, curator);
-            let since = *notes.get(&note).filter(|since| **since <= as_of)?;
-            let counts = curator.is_none_or(|it| standing.has_curator::<AgentId>(&[it], since));
-            counts.then(|| (since, note.id()))
-        });
-        counting.min()
+        let record = start_of(&id.0);
+        let own_keys = standing.identities.keys_of_all(authors);
+        let counts = |note: &ErasureNote, since: Stamp| {
+            let Some(key) = note.judge() else {
+                return false;
+            };
+            let mut known = standing.curators.iter().chain(own_keys.iter());
+            match known.find(|it| KeyStart::of(**it) == key) {
+                Some(key) => {
+                    standing.admission.bar(&[*key], since).is_none()
+                        && standing.may_judge::<AgentId, AgentId>(&[*key], since, authors)
+                }
+                // Both epochs are erased, and only the beginning of their author's key is left.
+                None => self.all.contains(&ErasureNote::Author { record, key }),
+            }
+        };
+        let notes = self.evidence.get(&record)?.iter();
+        let counting = notes.filter(|(note, since)| **since <= as_of && counts(note, **since));
+        counting.map(|(note, since)| (*since, note.id())).min()
+    }
+
+    /// Whether an erased epoch by `key` had superseded the epoch `id`.
+    pub fn has_superseded(&self, id: RecordId, key: AgentId) -> bool {
+        self.all.contains(&ErasureNote::superseded_epoch(id, key))
     }
 
     /// Whether any note concerns the source or epoch `id`.

@@ -71,14 +71,14 @@ pub enum ErasureNote {
     SupersededEpoch {
         /// The beginning of the id of the superseded epoch.
         record: [u8; 19],
-        /// The curator whose subjects alone it concerns; `None` for all subjects.
-        curator: Option<KeyStart>,
+        /// A key that had signed the erased epoch. The note counts where that key's epoch would.
+        key: KeyStart,
     },
-    /// A key had withdrawn or superseded an erased source or epoch, with the right of its author.
+    /// A key, or an identity, was an author of an erased source or epoch that had been ended.
     Author {
         /// The beginning of the id of the source or the epoch.
         record: [u8; 19],
-        /// The key that had the right.
+        /// The author.
         key: KeyStart,
     },
     /// An erased import had this file. The note outlasts a restore to a time before the import.
@@ -181,11 +181,11 @@ impl ErasureNote {
         Self::StandIn { signer, record }
     }
 
-    /// The note that the epoch `record` stays superseded, on all subjects or those of a `curator`.
-    pub fn superseded_epoch(record: RecordId, curator: Option<AgentId>) -> Self {
+    /// The note that an erased epoch by `key` had superseded the epoch `record`.
+    pub fn superseded_epoch(record: RecordId, key: AgentId) -> Self {
         Self::SupersededEpoch {
             record: start_of(&record.0),
-            curator: curator.map(KeyStart::of),
+            key: KeyStart::of(key),
         }
     }
 
@@ -206,6 +206,22 @@ impl ErasureNote {
         };
         let signer = KeyStart::of(signer);
         Self::File { signer, file }
+    }
+
+    /// The key on whose rights the note's effect depends, if there is one.
+    pub fn judge(self) -> Option<KeyStart> {
+        match self {
+            Self::SupersededEpoch { key, .. } => Some(key),
+            Self::Hash(_)
+            | Self::Rule(_)
+            | Self::ReplacedCell { .. }
+            | Self::EndedClaims { .. }
+            | Self::EndedClaim { .. }
+            | Self::Undone { .. }
+            | Self::StandIn { .. }
+            | Self::Author { .. }
+            | Self::File { .. } => None,
+        }
     }
 
     /// The time from which the note counts, given its tombstone. A note that keeps the effect of a
@@ -333,10 +349,7 @@ impl ErasureNote {
             } => (6, [&signer.0[..], &short(sequence), &import].concat()),
             Self::StandIn { signer, record } => (7, [&signer.0[..], &record].concat()),
             Self::EndedClaim { signer, record } => (8, [&signer.0[..], &record].concat()),
-            Self::SupersededEpoch { record, curator } => {
-                let curator = curator.map(|it| it.0).unwrap_or_default();
-                (9, [&record[..], &curator].concat())
-            }
+            Self::SupersededEpoch { record, key } => (9, [&record[..], &key.0].concat()),
             Self::Author { record, key } => (10, [&record[..], &key.0].concat()),
             Self::File { signer, file } => {
                 let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
@@ -390,7 +403,7 @@ impl ErasureNote {
             },
             9 => Self::SupersededEpoch {
                 record: fields.take()?,
-                curator: Some(KeyStart(fields.take()?)).filter(|it| it.0 != [0; 12]),
+                key: KeyStart(fields.take()?),
             },
             10 => Self::Author {
                 record: fields.take()?,
@@ -468,8 +481,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
         ErasureNote::ended_claim(key, id),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
-        ErasureNote::superseded_epoch(id, None),
-        ErasureNote::superseded_epoch(id, Some(key)),
+        ErasureNote::superseded_epoch(id, key),
         ErasureNote::author(id, key),
         ErasureNote::File {
             signer,

@@ -351,14 +351,6 @@ impl<'a> ClaimContext<'a> {
         Ok(false)
     }
 
-    /// The record in force that has withdrawn the source `id`, or superseded the epoch `id`.
-    pub fn end_of(&mut self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
-        self.identities()?;
-        let withdrawal = self.source(id)?.and_then(|it| it.withdrawn_by);
-        let end = withdrawal.or(self.successor(id)?);
-        Ok(end.map(|id| self.global(id)).transpose()?.flatten())
-    }
-
     /// Describes the cells of `own`, the claims of `author` on the question that was loaded last,
     /// for the next edition of the table whose name has the hash `table`. Also returns the edition
     /// that the next one follows.
@@ -463,7 +455,13 @@ impl<'a> ClaimContext<'a> {
         let record = self.global(id)?;
         let signed = record.as_ref().and_then(StoredRecord::source);
         let source = signed.and(record.as_ref());
-        let authors = evidence_authors(self.reader, id, source, ReferenceKind::Retraction)?;
+        let authors = evidence_authors(
+            self.reader,
+            &self.standing,
+            id,
+            source,
+            ReferenceKind::Retraction,
+        )?;
         let about = (id, authors.as_slice());
         let withdrawn = withdrawals(self.reader, about, &self.standing, self.as_of)?;
         if let Some(position) = withdrawn.damaged.first() {
@@ -495,9 +493,16 @@ impl<'a> ClaimContext<'a> {
         }
         let record = self.global(id)?;
         let epoch = record.as_ref().filter(|it| it.epoch().is_some());
-        let authors = evidence_authors(self.reader, id, epoch, ReferenceKind::Supersedes)?;
+        let authors = evidence_authors(
+            self.reader,
+            &self.standing,
+            id,
+            epoch,
+            ReferenceKind::Supersedes,
+        )?;
         let stored = self.first_that_counts((&id).into(), ReferenceKind::Supersedes, &authors)?;
-        let erased = |notes: &ErasureNotes| notes.successor_of(id, &self.standing, self.as_of);
+        let erased =
+            |notes: &ErasureNotes| notes.successor_of(id, &authors, &self.standing, self.as_of);
         let successor = stored.or_else(|| Some(self.reader.erasure_notes(erased)?.1));
         self.epochs.insert(id, successor);
         Ok(successor)

@@ -16,14 +16,16 @@ use model::editions::{
     ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
 };
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
-use model::lens::{AuthorStanding, ExclusionReason, Rule};
+use model::identities::Identities;
+use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
-use resolve::lens_context::ClaimContext;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use storage::reference::ReferenceKind;
+use storage::store::StoreReader;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
@@ -142,10 +144,9 @@ impl Erasures {
         let view = view.map_err(not_read)?;
         let standing = view.standing(Stamp::MAX).await.map_err(not_read)?;
         let since = erased.received_at;
-        let notes = view.read_store(move |reader, caches| {
-            let mut context = ClaimContext::new(reader, caches, Arc::clone(&standing), Stamp::MAX);
+        let notes = view.read_store(move |reader, _| {
             let body = erased.envelope.body();
-            Ok(notes_on_evidence(&mut context, &standing, id, body)?)
+            Ok(notes_on_evidence(reader, &standing.identities, id, body)?)
         });
         for note in notes.await.map_err(not_read)? {
             self.note_since(note, since).await?;
@@ -337,29 +338,32 @@ impl<'a> ClaimErasure<'a> {
     }
 }
 
-/// The notes that keep the effects of the source or epoch `id`, and those of the record that has
-/// ended it.
+/// The notes that say who has signed the source or epoch `id`, as far as that decides whether it
+/// has ended, and which epochs it has superseded.
 fn notes_on_evidence(
-    context: &mut ClaimContext<'_>,
-    standing: &AuthorStanding,
+    reader: &StoreReader,
+    identities: &Identities,
     id: RecordId,
     body: &RecordBody,
 ) -> Result<Vec<ErasureNote>, ContextError> {
     let authors = body.authors().as_slice();
-    let is_own = |key: &AgentId| (standing.identities).share::<AgentId, AgentId>(&[*key], authors);
-    let ending_keys = context.end_of(id)?.into_iter().flat_map(|it| it.agents());
-    let own_keys = ending_keys.filter(is_own);
-    let mut notes = Vec::from_iter(own_keys.map(|key| ErasureNote::author(id, key)));
-    let RecordBody::Epoch(epoch) = body else {
-        return Ok(notes);
-    };
-    let has_prefixes = |key: &&AgentId| standing.prefix_curators.get(*key).is_some();
-    for old in epoch.succession.iter().flat_map(|it| it.epochs()) {
-        if context.end_of(*old)?.is_some_and(|it| it.id() == id) {
-            notes.push(ErasureNote::superseded_epoch(*old, None));
-        } else {
-            let curators = authors.iter().filter(has_prefixes);
-            notes.extend(curators.map(|key| ErasureNote::superseded_epoch(*old, Some(*key))));
+    let own_keys = identities.keys_of_all(authors);
+    let mut named = BTreeSet::new();
+    for relation in [ReferenceKind::Retraction, ReferenceKind::Supersedes] {
+        if reader.may_be_referred_to((&id).into(), relation, own_keys.iter())? {
+            named.extend(
+                authors
+                    .iter()
+                    .flat_map(|it| [*it, identities.identity(*it)]),
+            );
+        }
+    }
+    let has_superseded = |key: &&AgentId| reader.erasure_notes(|it| it.has_superseded(id, **key));
+    named.extend(own_keys.iter().filter(has_superseded));
+    let mut notes = Vec::from_iter(named.into_iter().map(|key| ErasureNote::author(id, key)));
+    if let RecordBody::Epoch(epoch) = body {
+        for old in epoch.succession.iter().flat_map(|it| it.epochs()) {
+            notes.extend((authors.iter()).map(|key| ErasureNote::superseded_epoch(*old, *key)));
         }
     }
     Ok(notes)

@@ -228,9 +228,10 @@ pub fn whole(
 }
 
 /// The authors of the source or epoch `id`, whose record is `record` if the store has it. Of an
-/// erased one, only the keys are known that have ended it by `relation`.
+/// erased one, only those are known whose keys have ended it by `relation`.
 pub fn evidence_authors(
     reader: &StoreReader,
+    standing: &AuthorStanding,
     id: RecordId,
     record: Option<&StoredRecord>,
     relation: ReferenceKind,
@@ -240,7 +241,11 @@ pub fn evidence_authors(
     }
     let mut authors = BTreeSet::new();
     let is_author = |key: &AgentId| reader.erasure_notes(|notes| notes.is_author(id, *key));
-    let mut take = |end: StoredRecord| authors.extend(end.agents().into_iter().filter(is_author));
+    let mut take = |end: StoredRecord| {
+        let keys = end.agents().into_iter();
+        let names = keys.flat_map(|key| [key, standing.identities.identity(key)]);
+        authors.extend(names.filter(is_author));
+    };
     let from = LogPosition::START;
     reader.visit_referring((&id).into(), relation, from, Stamp::MAX, &mut take)?;
     Ok(Vec::from_iter(authors))

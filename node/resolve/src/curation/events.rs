@@ -102,10 +102,12 @@ impl ContextPast<'_> {
         let mut withdrawal = None;
         for ((id, relation), first_named) in named_evidence(claims) {
             let record = self.record(id)?;
-            let authors = evidence_authors(self.reader, id, record.as_ref(), relation);
+            let authors =
+                evidence_authors(self.reader, self.standing, id, record.as_ref(), relation);
             let authors = authors.map_err(|error| to_client_error(&error))?;
             sifting.extend(record.map(|it| it.stamp()).filter(|at| *at > first_named));
-            let erased = |notes: &ErasureNotes| notes.successor_of(id, self.standing, self.as_of);
+            let erased =
+                |notes: &ErasureNotes| notes.successor_of(id, &authors, self.standing, self.as_of);
             sifting.extend(self.reader.erasure_notes(erased).map(|(since, _)| since));
             let said = self.said((&id).into(), relation, &authors)?;
             let last = said

@@ -227,7 +227,7 @@ async fn evidence_of(
         };
         let mut work = JudgedWork::of(id, record.as_ref().map(|it| it.envelope.body()), &standing);
         if record.is_none() {
-            let authors = evidence_authors(reader, id, None, relation);
+            let authors = evidence_authors(reader, &standing, id, None, relation);
             work.authors = authors.map_err(|error| to_client_error(&error))?;
         }
         let supersedes = |epoch: &StoredRecord| {

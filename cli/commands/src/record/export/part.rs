@@ -4,7 +4,7 @@
 //! and the order of the lines must not change.
 
 use super::lines::{ExportLine, ExportLines, ExportWriter};
-use super::replaced::{ReplacedCells, superseded};
+use super::replaced::{ReplacedCells, ended};
 use super::selection::PartSelection;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::{ERASURES_A_LINE, ExportNotice};
@@ -12,7 +12,9 @@ use host::text_input::composed;
 use merging::aliases::names;
 use merging::aliases::{AliasKind, NameRelation, listed};
 use model::AgentId;
+use model::erasure::{ErasureNote, KeyStart};
 use signing::identities::{IdentityLookup, look_up};
+use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Seek as _, Write as _};
 use stemedb_client::NodeClient;
 use terminal::console::tell;
@@ -86,10 +88,17 @@ impl ExportPart {
         let mut spool = tempfile::tempfile().map_err(no_spool)?;
         let mut buffered = BufWriter::new(&spool);
         let mut spooled = ExportWriter::new(&mut buffered, false);
+        let mut judges = BTreeSet::new();
         for (number, line) in (0..).zip(lines) {
             let line = line?;
             if let ExportLine::Record(envelope) = &line {
                 selection.take(number, envelope)?;
+            } else if let ExportLine::Notice(ExportNotice::Erasures(notes)) = &line {
+                judges.extend(
+                    notes
+                        .iter()
+                        .filter_map(|it| ErasureNote::parse(it)?.judge()),
+                );
             }
             spooled.write(line).map_err(no_spool)?;
         }
@@ -99,8 +108,10 @@ impl ExportPart {
 
         selection.add_context();
         let mut fetched = fetch(client, selection.missing())?;
-        let mut notes = superseded(client, selection.parents())?;
+        let mut notes = ended(client, selection.rivalled())?;
         let mut replaced = ReplacedCells::default();
+        let is_judge =
+            |key: &str| AgentId::from_hex(key).is_some_and(|it| judges.contains(&KeyStart::of(it)));
         for (number, line) in (0..).zip(ExportLines::of_node(spool)) {
             let line = line?;
             // The other filters take all of a source's claims in a cell, or none.
@@ -115,7 +126,7 @@ impl ExportPart {
             let is_kept = match &line {
                 ExportLine::Record(_) => selection.has_line(number),
                 ExportLine::Notice(ExportNotice::Ruling(ruling)) => {
-                    ruling.agent_id.iter().all(|it| selection.has_author(it))
+                    (ruling.agent_id.iter()).all(|it| selection.has_author(it) || is_judge(it))
                 }
                 ExportLine::Notice(
                     ExportNotice::Begin(_) | ExportNotice::Erasures(_) | ExportNotice::End(_),

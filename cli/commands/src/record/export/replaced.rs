@@ -2,7 +2,7 @@
 //!
 //! An edition of format version 5 lists those cells itself. For any other, the export gets the note
 //! that erasing the claim would leave, so that the replaced claim does not count in the copy. The
-//! same goes for a claim that had superseded its parent.
+//! same goes for a claim that no import has made, and for one that had superseded its parent.
 
 use api_types::json::parse_envelope;
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
@@ -63,18 +63,20 @@ impl ReplacedCells {
     }
 }
 
-/// The notes for those of the claims in `parents` that the node finds superseded.
-pub(super) fn superseded<'a>(
+/// The notes for those of the `claims` that the node finds superseded or replaced.
+pub(super) fn ended(
     client: &NodeClient,
-    parents: impl Iterator<Item = &'a String>,
+    claims: BTreeSet<RecordId>,
 ) -> Result<Vec<String>, CommandFailure> {
     let mut notes = Vec::new();
-    for id in parents {
-        let trace = client.get(&format!("/v1/trace/{id}"), &[])?.taken()?;
+    for id in claims {
+        let trace = client
+            .get_in_turn(&format!("/v1/trace/{id}"), &[])?
+            .taken()?;
         let text = |path| trace.pointer(path).and_then(Value::as_str);
         let signer = text("/record/envelope/authors/0").and_then(AgentId::from_hex);
-        if let Some((signer, id)) = signer.zip(RecordId::from_hex(id))
-            && text("/excluded/reason") == Some("superseded")
+        if let Some(signer) = signer
+            && matches!(text("/excluded/reason"), Some("superseded" | "outdated"))
         {
             notes.push(ErasureNote::ended_claim(signer, id).to_string());
         }

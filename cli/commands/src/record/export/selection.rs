@@ -8,11 +8,11 @@ use api_types::json::parse_envelope;
 use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
-use model::record::{PredicateRule, TableEdition};
+use model::record::{PredicateRule, SPARES_META_KEY, TableEdition};
 use model::{RecordId, RecordKind};
 use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeSet;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use terminal::failure::CommandFailure;
 
 /// The records of a part. It holds the ids of the selected claims, and the undecided records that
@@ -33,6 +33,11 @@ pub(super) struct PartSelection<'a> {
     cited: BTreeSet<String>,
     /// The parents of the claims that are left out.
     parents: BTreeSet<String>,
+    /// The selected claims of one source, by their authors' questions, each with its value.
+    stated: BTreeMap<OwnQuestion, Vec<(RecordId, Value)>>,
+    /// The questions on which the authors also have claims that cite another source, or none. An
+    /// imported claim is not among these, since its edition ends those that it has replaced.
+    restated: BTreeSet<OwnQuestion>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
     editions: BTreeSet<EditionId>,
     authors: BTreeSet<String>,
@@ -44,6 +49,9 @@ pub(super) struct PartSelection<'a> {
     /// The subjects outside the prefix that have selected records.
     joined: BTreeSet<String>,
 }
+
+/// A hash of a claim's authors, subject and predicate.
+type OwnQuestion = [u8; 32];
 
 /// The fields of a record that the selection looks at.
 #[derive(Default, Deserialize)]
@@ -58,6 +66,7 @@ struct ExportedRecord {
     subject: Option<String>,
     predicate: Option<String>,
     object: Value,
+    lifecycle: String,
     prefix: String,
     from: String,
     to: String,
@@ -81,6 +90,16 @@ struct ExportedRecord {
 }
 
 impl ExportedRecord {
+    fn own_question(&self) -> OwnQuestion {
+        let names = json!([self.authors, self.subject, self.predicate]);
+        *blake3::hash(names.to_string().as_bytes()).as_bytes()
+    }
+
+    /// Whether this claim may end a value. Such a claim cites no source.
+    fn may_be_end(&self) -> bool {
+        self.lifecycle == "deprecated" && self.meta.get(SPARES_META_KEY).is_some()
+    }
+
     /// The edition that this record begins or completes.
     fn edition(&self) -> Option<EditionId> {
         let import = self.import.as_deref().and_then(RecordId::from_hex);
@@ -109,6 +128,8 @@ impl<'a> PartSelection<'a> {
             ids: BTreeSet::new(),
             cited: BTreeSet::new(),
             parents: BTreeSet::new(),
+            stated: BTreeMap::new(),
+            restated: BTreeSet::new(),
             editions: BTreeSet::new(),
             authors: BTreeSet::new(),
             predicates: BTreeSet::new(),
@@ -125,7 +146,13 @@ impl<'a> PartSelection<'a> {
         let mut record = record.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
         let is_selected = self.passes_filters(&record);
         let is_elsewhere = record.subject.iter().any(|it| !self.covers(it));
-        if is_elsewhere || (!is_selected && record.kind == RecordKind::Assertion.as_str()) {
+        let is_claim = record.kind == RecordKind::Assertion.as_str();
+        let is_by_source = is_claim && self.part.source.is_some();
+        let is_left_out = is_claim && !is_selected && !(is_by_source && record.may_be_end());
+        if is_elsewhere || is_left_out {
+            if is_by_source && record.meta.get(EDITION_META_KEY).is_none() {
+                self.restated.insert(record.own_question());
+            }
             self.parents.extend(record.parent_hash);
             return Ok(());
         }
@@ -133,6 +160,10 @@ impl<'a> PartSelection<'a> {
         let parsed = parsed.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
         record.id = Some(id_of(&canonical_bytes(parsed.body())));
         record.line = line;
+        if is_selected && is_by_source {
+            let claims = self.stated.entry(record.own_question()).or_default();
+            claims.extend(record.id.map(|id| (id, record.object.clone())));
+        }
         if is_selected {
             self.select(record);
         } else {
@@ -163,9 +194,12 @@ impl<'a> PartSelection<'a> {
         self.cited.iter().filter(|id| !self.has_id(id))
     }
 
-    /// The ids of the selected claims that a left-out claim names as its parent.
-    pub(super) fn parents(&self) -> impl Iterator<Item = &String> {
-        self.parents.iter().filter(|id| self.has_id(id))
+    /// The selected claims that a left-out claim may have superseded or replaced.
+    pub(super) fn rivalled(&self) -> BTreeSet<RecordId> {
+        let parents = self.parents.iter().filter_map(|id| RecordId::from_hex(id));
+        let restated = self.restated.iter().filter_map(|it| self.stated.get(it));
+        let all = parents.chain(restated.flatten().map(|(id, _)| *id));
+        all.filter(|id| self.ids.contains(id)).collect()
     }
 
     pub(super) fn has_line(&self, line: u64) -> bool {
@@ -247,7 +281,15 @@ impl<'a> PartSelection<'a> {
         };
         let is_of_selected_source = || record.authors.iter().any(|it| self.has_author(it));
         match kind {
-            RecordKind::Assertion | RecordKind::GoldStandard => false,
+            RecordKind::Assertion => {
+                let mut stated = self
+                    .stated
+                    .get(&record.own_question())
+                    .into_iter()
+                    .flatten();
+                stated.any(|(_, value)| *value == record.object)
+            }
+            RecordKind::GoldStandard => false,
             RecordKind::Vote | RecordKind::Retraction | RecordKind::Embedding => {
                 judged.any(|id| self.has_id(id) || self.cited.contains(id))
             }
