@@ -33,7 +33,11 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let followed = match act.kind {
         ActKind::Add => view.those(&before, |claim| covers(claim.validity, period.validity)),
         ActKind::Correct if is_curator => view.decisions(&before),
-        ActKind::Say if is_curator && !view.has_many_values() => view.decisions(&before),
+        // A new fact corrects no decision that has ended.
+        ActKind::Say if is_curator && !view.has_many_values() => match named {
+            Some(_) => view.decisions(&before),
+            None => view.decisions(&view.list_at(act.now.into())),
+        },
         ActKind::Say
         | ActKind::Correct
         | ActKind::Decide

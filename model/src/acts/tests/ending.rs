@@ -29,6 +29,7 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; end @40; say b", "a,a,a,a,b,b,b"),
         ("say a; end other @40", "a,a,a,a,a,a,a"),
         ("say a; end @40; say b; say c", "a,a,a,a,c,c,c"),
+        ("decide a; end @40; say b", "a,a,a,a,b,b,b"),
         ("say a; end @30; say b; end @45; correct c", "a,a,a,b,c,c,c"),
         ("say a; end @30; say b @35-46; say c", "a,a,a,b,b,c,c"),
         ("say a; say b @60-99; end @40; say c", "a,a,a,a,c,c,b"),
