@@ -29,6 +29,8 @@ pub(super) struct AgentEmbedder {
     service: EmbeddingService,
     clock: Arc<dyn NodeClock>,
     pause: Mutex<ServicePause>,
+    /// Keeps each search from paying for vectors that cannot be stored.
+    storing_pause: Mutex<ServicePause>,
     /// The ids of the claims whose texts the service has refused.
     refused: Mutex<BTreeSet<String>>,
 }
@@ -46,6 +48,7 @@ impl AgentEmbedder {
             service,
             clock,
             pause: Mutex::default(),
+            storing_pause: Mutex::default(),
             refused: Mutex::default(),
         }
     }
@@ -175,10 +178,10 @@ impl AgentEmbedder {
     ) -> Result<usize, CommandFailure> {
         let began = self.clock.monotonic();
         host::lock(&self.pause).must_be_over(began)?;
+        host::lock(&self.storing_pause).must_be_over(began)?;
         let key = &call.memory.key.secret;
-        let done = call
-            .client
-            .embed_claims(&self.service, dimensions, claims, key, call.now())?;
+        let done = (call.client).embed_claims(&self.service, dimensions, claims, key, call.now());
+        let done = done.inspect_err(|error| host::lock(&self.storing_pause).begin(error, began))?;
         let mut refused = host::lock(&self.refused);
         let room = REFUSED_MAX.saturating_sub(refused.len());
         refused.extend(done.skipped.iter().take(room).map(|(it, _)| it.id.clone()));
@@ -214,9 +217,13 @@ impl ServicePause {
 
     fn note(&mut self, error: &EmbeddingError, began: Duration, now: Duration) {
         if now >= began + SLOW_FAILURE {
-            self.until = now + PAUSE;
-            self.reason = format!("{error}, and is tried again within a minute");
+            self.begin(error, now);
         }
+    }
+
+    fn begin(&mut self, error: &dyn std::error::Error, now: Duration) {
+        self.until = now + PAUSE;
+        self.reason = format!("{error}, and is tried again within a minute");
     }
 }
 

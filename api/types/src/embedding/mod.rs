@@ -12,7 +12,7 @@ pub use response::ServiceResponse;
 
 use model::claim_text::EMBEDDED_CHARS_MAX;
 use model::record::Vector;
-use response::RefusalCause;
+use response::{ReadVector, RefusalCause};
 use serde_json::json;
 use std::time::Duration;
 
@@ -36,6 +36,8 @@ const TIMEOUT_PER_TEXT: Duration = Duration::from_secs(1);
 const RETRIES_MAX: u32 = 2;
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
+/// How long a job waits for a service that has crashed.
+const RESTART_MAX: Duration = Duration::from_secs(15);
 /// Every model takes a text of this length.
 const SHORT_TEXT_BYTES: usize = 128;
 
@@ -133,11 +135,23 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         vectors: &mut Vec<Result<Vector, Failure<Link>>>,
     ) -> Result<(), Failure<Link>> {
         let outcome = match texts {
-            [text] => self.shortened_to_fit(text).map(|it| vec![it]),
+            [text] => self.shortened_to_fit(text).map(|it| vec![Ok(it)]),
             _ => self.request(texts),
         };
+        if let Err(FailedRequest(ServiceFailure::Link(_), RefusalCause::Error)) = &outcome
+            && texts != [PLAIN_TEXT]
+        {
+            self.await_restart()?;
+        }
         match outcome {
-            Ok(found) => vectors.extend(found.into_iter().map(Ok)),
+            Ok(found) => {
+                for (text, vector) in texts.iter().zip(found) {
+                    match vector {
+                        Ok(vector) => vectors.push(Ok(vector)),
+                        Err(_) => self.embed_batch(&[text], vectors)?,
+                    }
+                }
+            }
             Err(FailedRequest(failure, cause)) if !cause.may_be_text() => return Err(failure),
             Err(FailedRequest(failure, _)) if texts.len() == 1 => {
                 self.embed(PLAIN_TEXT)?;
@@ -158,18 +172,39 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         Ok(())
     }
 
+    /// Returns once the service takes requests again. Only a job waits for that.
+    fn await_restart(&self) -> Result<(), Failure<Link>> {
+        let mut paused = Duration::ZERO;
+        loop {
+            match self.request(&[PLAIN_TEXT]) {
+                Err(FailedRequest(ServiceFailure::Link(_), RefusalCause::Error))
+                    if self.is_job() && paused < RESTART_MAX =>
+                {
+                    self.link.pause(FIRST_PAUSE);
+                    paused += FIRST_PAUSE;
+                }
+                outcome => return outcome.map(drop).map_err(|it| it.0),
+            }
+        }
+    }
+
+    fn is_job(&self) -> bool {
+        self.patience >= PATIENCE_OF_JOBS
+    }
+
     /// Embeds a text, and halves it while the service says that it is too long.
     fn shortened_to_fit(&self, text: &str) -> Result<Vector, FailedRequest<Link>> {
         match self.request(&[text]) {
             Err(FailedRequest(_, RefusalCause::TooLong)) if text.len() > SHORT_TEXT_BYTES => {
                 self.shortened_to_fit(text.split_at(text.floor_char_boundary(text.len() / 2)).0)
             }
-            outcome => Ok(outcome?.pop().unwrap_or_default()),
+            outcome => Ok(outcome?.into_iter().flatten().next().unwrap_or_default()),
         }
     }
 
-    /// Sends one request, and repeats it as long as that may help.
-    fn request(&self, texts: &[&str]) -> Result<Vec<Vector>, FailedRequest<Link>> {
+    /// Sends one request, and repeats it as long as that may help. After an error, a batch is
+    /// halved instead.
+    fn request(&self, texts: &[&str]) -> Result<Vec<ReadVector>, FailedRequest<Link>> {
         let body = json!({"model": self.model, "input": texts}).to_string();
         let further_texts = u32::try_from(texts.len().saturating_sub(1)).unwrap_or(u32::MAX);
         let extra = TIMEOUT_PER_TEXT * further_texts + Duration::from_millis(body.len() as u64);
@@ -185,10 +220,10 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                         false => self.link.post(&body, timeout),
                     });
             let response = response.map_err(|fault| {
-                // Only a job has the time to find the one text on which a service hangs or crashes.
+                // Only a job has the time to find the one text on which a service hangs.
                 let cause = match self.link.is_final(&fault) {
-                    _ if self.patience < PATIENCE_OF_JOBS => RefusalCause::Service,
-                    true => RefusalCause::Hang,
+                    true if self.is_job() => RefusalCause::Hang,
+                    true => RefusalCause::Service,
                     false => RefusalCause::Error,
                 };
                 FailedRequest(ServiceFailure::Link(fault), cause)
@@ -205,7 +240,9 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             let is_repeated = match cause {
                 RefusalCause::Loading => paused <= self.patience.max(self.timeout),
                 RefusalCause::Busy => paused <= self.patience,
-                RefusalCause::Error => paused <= self.patience && retries < RETRIES_MAX,
+                RefusalCause::Error => {
+                    texts.len() == 1 && paused <= self.patience && retries < RETRIES_MAX
+                }
                 RefusalCause::TooLong
                 | RefusalCause::Hang
                 | RefusalCause::Request
@@ -220,11 +257,11 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
     }
 }
 
-/// Reads the vectors of `count` texts from a response.
+/// Reads the vectors of `count` texts from a response. At least one of them is usable.
 fn read<Link: ServiceLink>(
     response: &ServiceResponse,
     count: usize,
-) -> Result<Vec<Vector>, FailedRequest<Link>> {
+) -> Result<Vec<ReadVector>, FailedRequest<Link>> {
     if let Some(cause) = response.refusal_cause() {
         let (status, message) = (response.status, response.message());
         return Err(FailedRequest(

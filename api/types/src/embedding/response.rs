@@ -51,6 +51,9 @@ pub(super) enum RefusalCause {
     Service,
 }
 
+/// The vector of one text, or why it is not usable.
+pub(super) type ReadVector = Result<Vector, String>;
+
 #[derive(Deserialize)]
 struct ServiceReply {
     data: Vec<ServiceVector>,
@@ -60,7 +63,8 @@ struct ServiceReply {
 struct ServiceVector {
     #[serde(default)]
     index: usize,
-    embedding: Vec<f32>,
+    #[serde(default)]
+    embedding: Value,
 }
 
 impl RefusalCause {
@@ -104,7 +108,8 @@ impl ServiceResponse {
         Some(Duration::try_from_secs_f64(seconds).ok()?.max(PAUSE_MIN))
     }
 
-    pub(super) fn vectors(&self, count: usize) -> Result<Vec<Vector>, String> {
+    /// Fails unless any vector is usable.
+    pub(super) fn vectors(&self, count: usize) -> Result<Vec<ReadVector>, String> {
         let reply = serde_json::from_slice::<ServiceReply>(&self.body);
         let mut data = reply.map_err(|error| error.to_string())?.data;
         if data.len() != count {
@@ -112,13 +117,18 @@ impl ServiceResponse {
         }
         data.sort_by_key(|vector| vector.index);
         let vector = |ServiceVector { embedding, .. }| {
+            let embedding = Vec::<f32>::deserialize(embedding).map_err(|it| it.to_string())?;
             if !embedding.iter().any(|element| element.is_normal()) {
                 return Err("a vector is empty, or has only zeros".to_owned());
             }
             let elements = Vec::from_iter(embedding.into_iter().map(f64::from));
             Vector::new(&elements).map_err(|refusal| refusal.to_string())
         };
-        data.into_iter().map(vector).collect()
+        let vectors = Vec::from_iter(data.into_iter().map(vector));
+        match vectors.first() {
+            Some(Err(why)) if vectors.iter().all(Result::is_err) => Err(why.clone()),
+            Some(_) | None => Ok(vectors),
+        }
     }
 
     /// The message of an error, as one short line.

@@ -36,6 +36,9 @@ struct PlayedService {
     refusals: RefCell<Vec<PlannedRefusal>>,
     requests: Cell<usize>,
     paused: Cell<Duration>,
+    /// For how long the service is down after a crash, and until when.
+    restart: Duration,
+    down_until: Cell<Duration>,
 }
 
 impl ServiceLink for PlayedService {
@@ -43,6 +46,9 @@ impl ServiceLink for PlayedService {
 
     fn post(&self, body: &str, _: Duration) -> Result<ServiceResponse, u16> {
         self.requests.set(self.requests.get() + 1);
+        if self.paused.get() < self.down_until.get() {
+            return Err(CRASH);
+        }
         let asked: Value = body.parse().unwrap();
         let texts = asked["input"].as_array().unwrap().iter();
         let lengths = Vec::from_iter(texts.map(|it| it.as_str().unwrap().len()));
@@ -61,6 +67,7 @@ impl ServiceLink for PlayedService {
         };
         refusal.times = refusal.times.map(|it| it - 1);
         if [HANG, CRASH].contains(&refusal.status) {
+            self.down_until.set(self.paused.get() + self.restart);
             return Err(refusal.status);
         }
         Ok(ServiceResponse {
@@ -163,4 +170,38 @@ fn a_reply_needs_one_usable_vector_for_each_text() {
             [is_usable, false]
         );
     }
+}
+
+#[test]
+fn a_service_that_one_text_crashes_is_awaited_by_a_job_and_asked_again_by_a_call() {
+    for (patience, restart_s, skipped) in [
+        (PATIENCE_OF_JOBS, 5, Some(1)),
+        (PATIENCE_OF_JOBS, 60, None),
+        (PATIENCE_OF_CALLS, 0, Some(1)),
+    ] {
+        let mut service = PlayedService::of(vec![PlannedRefusal {
+            status: CRASH,
+            longer_than: 5,
+            ..PlannedRefusal::default()
+        }]);
+        service.restart = Duration::from_secs(restart_s);
+        let done = service.caller(patience).embed_each(&["a", "crashes", "b"]);
+        let failed = done.vectors.iter().position(Result::is_err);
+        assert_eq!(
+            (failed, done.failure.is_none()),
+            (skipped, skipped.is_some())
+        );
+    }
+}
+
+#[test]
+fn one_unusable_vector_costs_no_other_text_a_second_request() {
+    let service = PlayedService::default();
+    let done = service.caller(PATIENCE_OF_JOBS).embed_each(&["a", "", "b"]);
+    let usable = Vec::from_iter(done.vectors.iter().map(Result::is_ok));
+    // The batch, three tries of the empty text, and the plain word.
+    assert_eq!(
+        (usable, service.requests.get()),
+        (vec![true, false, true], 5)
+    );
 }

@@ -80,6 +80,7 @@ class Embedder:
             try:
                 yield self(text)
             except EmbeddingError as error:
+                self._paused_until = 0  # The plain text shows whether the model hangs.
                 self(PLAIN_TEXT)
                 yield error
 
