@@ -176,6 +176,7 @@ fn a_prefix_that_ends_in_a_number_gets_a_warning() {
         told.contains("longer numbers")
     };
     assert!(warns("show table --prefix user://1") && warns("search tea --prefix a://b/7"));
+    assert!(warns("record export --prefix order:1"));
     assert!(!warns("show table --prefix user://1/") && !warns("import a.csv --prefix user://1"));
 }
 

@@ -505,6 +505,10 @@ test("a prefix covers whole segments in every call", async (context) => {
   assert.equal((await bob.count("a://ada")).rows, 1);
   assert.match(warnings.join(), /any name that begins with a:..ada/);
   await bob.say("order:12", "is", "open");
+  for (const wrong of [2020, new Date()]) {
+    await assert.rejects(bob.forget("order:12", "is", "open", wrong), /options/);
+    await assert.rejects(bob.search("open", wrong), /options/);
+  }
   assert.equal((await bob.count("order:1")).rows, 0);
   for (const call of ["known", "table", "count", "contested", "feed"]) {
     await assert.rejects(subjects(bob[call](undefined)), /prefix/);
@@ -563,13 +567,14 @@ test("today begins when a rule's clocks say so", async (context) => {
   const { url } = await startNode(context);
   const [{ TZ }, key] = [process.env, await AgentKey.create()];
   context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
-  // One of the two has summer time.
-  for (const rule of ["AAA-1BBB,M3.5.0,M10.5.0/3", "AAA-10BBB,M10.1.0,M4.1.0/3"]) {
+  // One of the first two has summer time.
+  const rules = ["AAA-1BBB,M3.5.0,M10.5.0/3", "AAA-10BBB,M10.1.0,M4.1.0/3"];
+  for (const rule of [...rules, "AAA-3BBB,J300,60", "<+0545>-5:45"]) {
     process.env.TZ = rule;
     const bob = new Memory(url, key);
-    await bob.say("a://bound", "in", rule, { valid_from: "today" });
-    await bob.say("a://named", "in", rule, { period: "since today" });
-    const [bound, named] = [await bob.ask("a://bound", "in"), await bob.ask("a://named", "in")];
+    await bob.say("a://bound", rule, "in", { valid_from: "today" });
+    await bob.say("a://named", rule, "in", { period: "since today" });
+    const [bound, named] = [await bob.ask("a://bound", rule), await bob.ask("a://named", rule)];
     assert.ok(bound.winner.valid_from);
     assert.equal(bound.winner.valid_from, named.winner.valid_from, rule);
   }

@@ -52,6 +52,8 @@ const TOO_LONG = /too (large|long)|context (length|size)|maximum input length|mu
 /** How long a call, and a request of `embedMissing`, pause in all while a service is busy. */
 const [PATIENCE_OF_CALLS_MS, PATIENCE_OF_JOBS_MS] = [3000, 300_000];
 const EMBEDDING_REPLY_BYTES_MAX = 1 << 20;
+/** How long `embedMissing` waits for a service that has crashed, and between its tries. */
+const [RESTART_MS_MAX, RESTART_PAUSE_MS] = [15_000, 500];
 /** How long an embeddings service is left alone after a timeout. */
 const EMBEDDING_PAUSE_MS = 60_000;
 /** The terms that say how a question is resolved. The others select the claims that match. */
@@ -262,6 +264,7 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
       if (signal.aborted) pausedUntil = performance.now() + EMBEDDING_PAUSE_MS;
       throw Object.assign(new StemeError(`no answer from the embeddings service: ${cause}`), {
         cause,
+        isDown: !signal.aborted,
       });
     }
   }
@@ -275,7 +278,7 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
     const body = JSON.stringify({ model, input: [letters.join("")] });
     for (let [retries, pausedMs] = [0, 0];; retries += 1) {
       const { response, reply } = await post(body);
-      const vector = response.ok && firstVector(reply);
+      const vector = response.ok && onlyVector(reply);
       if (Array.isArray(vector)) return vector;
       const cause = refusalCause(response.status, reply);
       if (cause === "too long" && letters.length > SHORT_TEXT_CHARS) {
@@ -312,13 +315,28 @@ function refusalCause(status, reply) {
   return status < 300 || status === 408 || status === 409 || status >= 500 ? "error" : "other";
 }
 
-/** The vector in the reply of an embeddings service, if it has one. @param {string} reply */
-function firstVector(reply) {
+/** The vector in the reply of an embeddings service, if it has just one.
+ * @param {string} reply */
+function onlyVector(reply) {
   try {
-    const { embedding } = JSON.parse(reply).data[0];
-    return embedding.every(Number.isFinite) && embedding.some(Boolean) ? embedding : undefined;
+    const [{ embedding }, ...more] = JSON.parse(reply).data;
+    const isUsable = embedding.every(Number.isFinite) && embedding.some(Boolean);
+    return isUsable && !more.length ? embedding : undefined;
   } catch {
     return undefined;
+  }
+}
+
+/** Repeats a request while an embeddings service may be restarting.
+ * @param {() => Promise<unknown>} request */
+async function onceRestarted(request) {
+  for (let pausedMs = 0;; pausedMs += RESTART_PAUSE_MS) {
+    try {
+      return await request();
+    } catch (error) {
+      if (!Object(error).isDown || pausedMs >= RESTART_MS_MAX) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RESTART_PAUSE_MS));
   }
 }
 
@@ -431,7 +449,7 @@ export class Memory {
   /** Takes values out of this agent's list.
    * @type {Declared["remove"]} */
   async remove(subject, predicate, value, terms = {}) {
-    return (await this.#act("remove", { subject, predicate, value }, { ...terms })).ended;
+    return (await this.#act("remove", { subject, predicate, value }, optionsOf(terms))).ended;
   }
 
   /** Makes this agent's values, or some of them, stop holding. They still hold for earlier times.
@@ -452,7 +470,7 @@ export class Memory {
    * @type {Declared["forget"]} */
   async forget(subject, predicate, value, terms = {}) {
     refuseUndefined(arguments, ["subject", "predicate", "value"]);
-    const done = await this.#act("forget", { subject, predicate, value }, { ...terms });
+    const done = await this.#act("forget", { subject, predicate, value }, optionsOf(terms));
     return Math.max(done.retracted, done.ended);
   }
 
@@ -506,7 +524,7 @@ export class Memory {
    */
   async ask(subject, predicate, terms = {}) {
     required({ subject, predicate });
-    const page = await this.#nodes.page("/v1/query", { ...terms, subject, predicate });
+    const page = await this.#nodes.page("/v1/query", { ...optionsOf(terms), subject, predicate });
     return answersOf(page).find(hasClaims);
   }
 
@@ -514,7 +532,7 @@ export class Memory {
    * @type {Declared["timeline"]} */
   async timeline(subject, predicate, terms = {}) {
     required({ predicate });
-    return await this.about(subject, { ...terms, predicate, valid_at: "each" });
+    return await this.about(subject, { ...optionsOf(terms), predicate, valid_at: "each" });
   }
 
   /**
@@ -527,7 +545,8 @@ export class Memory {
   async about(subject, terms = {}) {
     required({ subject });
     const answers = [];
-    for await (const answer of this.known("", { ...terms, subject })) answers.push(answer);
+    const all = this.known("", { ...optionsOf(terms), subject });
+    for await (const answer of all) answers.push(answer);
     return answers;
   }
 
@@ -550,7 +569,7 @@ export class Memory {
    * @type {Declared["endingIn"]} */
   async *endingIn(tail, terms = {}) {
     required({ tail });
-    yield* this.known("", { ...terms, tail });
+    yield* this.known("", { ...optionsOf(terms), tail });
   }
 
   /**
@@ -588,7 +607,7 @@ export class Memory {
     refuseUndefined(arguments, ["subject", "predicate"]);
     required({ subject, predicate: predicate ?? "any" });
     const asked = {
-      ...terms,
+      ...optionsOf(terms),
       lens: terms.lens ?? "none",
       valid_at: terms.valid_at ?? "any",
       subject,
@@ -709,7 +728,7 @@ export class Memory {
       for (const { id: target, subject, text } of page.claims) {
         const vector = await embed(text).then(usable).catch(async (error) => {
           // A model that fails on a plain word too is itself at fault, so that error is thrown.
-          await embed("hello");
+          await onceRestarted(() => embed("hello"));
           this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
         });
         if (!vector) continue;
@@ -758,13 +777,15 @@ export class Memory {
   /**
    * Adds the terms that select the subjects of a prefix.
    *
-   * @param {string | undefined} first the prefix, unless `given` has one
-   * @param {Terms} given
+   * @param {string | undefined} first the prefix, unless `terms` have one
+   * @param {Terms} terms
    * @param {ArrayLike<unknown>} [passed] the arguments of the call
    * @returns {Promise<RequestTerms>}
    */
-  async #scope(first, { partial, ...given }, passed = []) {
+  async #scope(first, terms, passed = []) {
     refuseUndefined(passed, ["prefix"]);
+    optionsOf(passed[1]);
+    const { partial, ...given } = optionsOf(terms);
     const isNarrow = given.prefix || given.subject || given.tail;
     const text = given.prefix || (first ?? (isNarrow || first === undefined ? "" : null));
     must(typeof text === "string", "wrong_type", "prefix", "a text");
@@ -839,7 +860,7 @@ export class Memory {
     required({ subject, ...(act !== "forget" || predicate !== undefined) && { predicate } });
     const question = JSON.stringify([subject, predicate]).normalize();
     const perform = async () => {
-      const { request, extras } = requestOf(act, operands, fields);
+      const { request, extras } = requestOf(act, operands, optionsOf(fields));
       Object.assign(request, { agent: this.#key.id, now: this.#moment(question) });
       if (act === "add") request.adopt = true;
       return await this.#perform(request, extras);
@@ -1031,6 +1052,14 @@ function required(names) {
     must(typeof name === "string", "wrong_type", field, "a text");
     must(name !== "", "empty", field, "a name");
   }
+}
+
+/** Copies the options of a call. Throws for a year or a date, which would count as no options.
+ * @param {any} given @returns {any} */
+function optionsOf(given) {
+  const isObject = typeof (given ?? {}) === "object" && !(given instanceof Date);
+  must(isObject && !Array.isArray(given), "wrong_type", "options", "an object");
+  return { ...given };
 }
 
 /** Throws if the arguments end in an `undefined` that would widen the call. Before another
@@ -1238,8 +1267,8 @@ class Nodes {
   #urls;
   /** @type {Record<string, string>} */
   #headers;
-  /** How many writes the nodes have taken. */
-  #writes = 0;
+  /** How many requests the nodes have taken. */
+  #taken = 0;
   #warn;
 
   /** @param {string[]} urls @param {string | undefined} accessKey
@@ -1272,7 +1301,7 @@ class Nodes {
    * @returns {Promise<any>} */
   async request(path, body, headers) {
     let refusal;
-    let writes = this.#writes;
+    let taken = this.#taken;
     for (let attempt = 0;; attempt += 1) {
       const [node, connection] = [this.#urls[0], new AbortController()];
       const endWatch = this.#watch(node, connection, DEADLINE_MS);
@@ -1293,14 +1322,14 @@ class Nodes {
       } catch (error) {
         endWatch();
         // Under a rate limit, a request waits its turn for as long as others get theirs.
-        if (response?.status === 429 && writes < this.#writes) attempt = 0;
-        writes = this.#writes;
+        if (response?.status === 429 && taken < this.#taken) attempt = 0;
+        taken = this.#taken;
         await this.#leave(node, attempt, { error, response, refusal });
         continue;
       }
       endWatch();
       this.addToken(answer.write_token);
-      if (answer.write_token) this.#writes += 1;
+      this.#taken += 1;
       if (!answer.write_token) this.#warnOfMarks(response, answer.meta);
       return answer;
     }
@@ -1488,6 +1517,7 @@ async function* linesOf({ body }, watch) {
   let begun = "";
   while (reader) {
     const { value, done } = await reader.read().finally(watch());
+    if (done && begun) throw new Error("the stream ends within a line");
     if (done) return;
     const lines = (begun + value).split("\n");
     begun = lines.pop() ?? "";
@@ -1520,7 +1550,7 @@ function queryOf(terms) {
 /** A POSIX rule with summer time: its two offsets, and the day and time of both changes. */
 const SUMMER_RULE = new RegExp(
   `^(?:[A-Z]+|<.+?>)([-+:\\d]+)(?:[A-Z]+|<.+?>)([-+:\\d]*)` +
-    ";M([.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
+    ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
 
 /** The name of the local time zone, and its offset for nodes that do not know the name. */
@@ -1570,6 +1600,8 @@ function msOf(time) {
 /** Returns how far the local clocks are ahead of UTC at a time. Node.js applies no POSIX rule.
  * @returns {(ms: number) => number} */
 function zoneOffsets() {
+  const [offset] = /^[-+][:\d]+/.exec(localZone()) ?? [];
+  if (offset) return () => clockMs(offset);
   const parts = SUMMER_RULE.exec(localZone());
   if (!parts) return (ms) => -new Date(ms).getTimezoneOffset() * 60_000;
   const [, winter, summer, first, firstTime = "2", last, lastTime = "2"] = parts;
@@ -1590,10 +1622,13 @@ function clockMs(time) {
   return (time.startsWith("-") ? -1 : 1) * (hours * 60 + minutes) * 60_000;
 }
 
-/** The start of a rule's day, such as `3.5.0` for the last Sunday in March.
+/** The start of a rule's day, such as `M3.5.0` for the last Sunday in March. `J60` is the
+ * first of March, and a bare number counts the days from 0.
  * @param {number} year @param {string} day */
 function ruleDayMs(year, day) {
-  const [month, week, weekday] = day.split(".").map(Number);
+  if (day.startsWith("J")) return new Date(Date.UTC(2001, 0, +day.slice(1))).setUTCFullYear(year);
+  if (!day.startsWith("M")) return Date.UTC(year, 0, Number(day) + 1);
+  const [month, week, weekday] = day.slice(1).split(".").map(Number);
   const first = Date.UTC(year, month - 1);
   const ms = first + ((weekday - new Date(first).getUTCDay() + 7) % 7 + 7 * (week - 1)) * DAY_MS;
   return ms < Date.UTC(year, month) ? ms : ms - 7 * DAY_MS;

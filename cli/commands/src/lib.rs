@@ -124,7 +124,9 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
              Europe/Berlin"
         ));
     }
-    if let Some(prefix) = &arguments.open_prefix {
+    if arguments.open_prefix.as_deref() == Some("") {
+        terminal::console::warn("the prefix is empty, so it narrows nothing");
+    } else if let Some(prefix) = &arguments.open_prefix {
         terminal::console::warn(&format!(
             "the prefix {prefix:?} also selects subjects with longer numbers; end it with a slash \
              for only the subjects below it"

@@ -1,7 +1,9 @@
 """The adapters with the libraries that they are for."""
 
 import asyncio
+import subprocess
 
+import pytest
 from agents import Agent, Runner
 from agents.items import ModelResponse, TResponseInputItem
 from agents.models.interface import Model
@@ -11,7 +13,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.runtime import get_runtime
 from openai.types.responses import ResponseOutputMessage, ResponseOutputText
 from own_node import wait_for_index
-from stemedb import Memory
+from stemedb import Embedder, Memory
 from stemedb.langgraph import StemeStore
 from stemedb.openai_agents import StemeSession
 
@@ -69,6 +71,31 @@ def test_an_item_that_another_agent_edits_is_found_by_its_new_value() -> None:
         StemeStore(second).put(notes, "edited", {"text": "zzaa"}, index=["text"])
         assert [item.key for item in store.search(notes, query="zz")] == ["kept", "edited"]
         assert [item.key for item in store.search(notes, query="zz", limit=1)] == ["kept"]
+
+
+def test_an_item_that_a_linked_key_edits_is_found_by_its_new_value(stemedb: str) -> None:
+    def letters(text: str) -> list[float]:
+        return [text.count(letter) + 0.1 for letter in "az"]
+
+    with Memory("desk") as desk, Memory("laptop", embed=letters) as laptop:
+        for words in (f"join laptop --identity {desk.key.id}", "link laptop --key desk"):
+            subprocess.run([stemedb, "identity", *words.split()], check=True, capture_output=True)
+        store, notes = StemeStore(laptop), ("linked",)
+        with Memory("first", embed=letters) as first:
+            StemeStore(first).put(notes, "edited", {"text": "zzzz"}, index=["text"])
+        store.put(notes, "edited", {"text": "zzaa"}, index=["text"])
+        wait_for_index()
+        assert [item.value for item in store.search(notes, query="zz")] == [{"text": "zzaa"}]
+
+
+def test_a_store_searches_by_words_while_its_model_is_down(ann: Memory) -> None:
+    def fail(_: str) -> list[float]:
+        raise ConnectionError
+
+    StemeStore(ann).put(("down",), "drink", {"text": "tea"})
+    wait_for_index()
+    with Memory("ann", embed=Embedder("down", fail)) as memory, pytest.warns(match="words"):
+        assert [it.key for it in StemeStore(memory).search(("down",), query="tea")] == ["drink"]
 
 
 def test_a_store_has_a_plain_value_as_an_item_and_no_ended_one(ann: Memory) -> None:

@@ -60,6 +60,16 @@ def test_a_feed_that_is_always_cut_at_one_place_fails() -> None:
         asyncio.run(asyncio.wait_for(read(), PATIENCE_S))
 
 
+def test_a_feed_that_ends_within_a_line_fails() -> None:
+    async def read() -> None:
+        transport = httpx.MockTransport(lambda _: httpx.Response(200, content=b'{"cursor":"7'))
+        async for _ in AsyncMemory("ann", transport=transport).feed(start="start", follow=False):
+            pass
+
+    with pytest.raises(UnavailableError, match="within a line"):
+        asyncio.run(asyncio.wait_for(read(), PATIENCE_S))
+
+
 def test_an_act_reads_current_data_and_reports_the_refusal_of_a_live_node() -> None:
     def answer(request: httpx.Request) -> httpx.Response:
         assert request.headers["stemedb-read"] == "current"

@@ -16,6 +16,7 @@ use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 /// An HTTP client for the client or admin listeners of a cluster's nodes, or for a load balancer.
@@ -30,6 +31,8 @@ pub struct NodeClient {
     pub(crate) on_mark: ClientCallback<AnswerMark>,
     pub(crate) on_notice: ClientCallback<ClientNotice>,
     pub(crate) transient: Option<Arc<dyn TransientNode>>,
+    /// How many requests have passed the rate limit.
+    pub(crate) turns_taken: Arc<AtomicU64>,
     /// Always [`PROBE_WAIT`], except in tests.
     pub(crate) probe_wait: Duration,
     /// Timeout for a whole request to one node, including its response body.
@@ -102,6 +105,7 @@ impl NodeClient {
             deadline: None,
             on_mark: ClientCallback::new(drop),
             on_notice: ClientCallback::new(drop),
+            turns_taken: Arc::default(),
             probe_wait: PROBE_WAIT,
             reads_current: false,
             writes_in_order: false,

@@ -3,6 +3,7 @@
 use crate::retry::{self, Attempt, RetryPolicy};
 use crate::{ClientError, NodeClient, NodeReply};
 use std::cell::Cell;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -59,9 +60,22 @@ impl NodeClient {
         self.retrying(policy, retry::sleep, attempt, failure_text)
     }
 
-    /// Like the function [`in_turn`], but reports a long wait.
+    /// Like the function [`in_turn`], but reports a long wait, and waits for as long as the
+    /// client's other requests get their turns.
     pub(crate) fn in_turn(&self, send: impl Fn() -> SentRequest) -> SentRequest {
-        self.retrying(TURNS, retry::sleep, || unless_limited(send()), failure_text)
+        let mut seen = self.turns_taken.load(Relaxed);
+        let attempt = || {
+            let mut attempt = unless_limited(send());
+            match &mut attempt {
+                Attempt::Final(_) => seen = self.turns_taken.fetch_add(1, Relaxed),
+                Attempt::Retry { made_progress, .. } => {
+                    let taken = self.turns_taken.load(Relaxed);
+                    *made_progress = std::mem::replace(&mut seen, taken) < taken;
+                }
+            }
+            attempt
+        };
+        self.retrying(TURNS, retry::sleep, attempt, failure_text)
     }
 
     /// Whether a wait is as long as those that the watchdog reports.

@@ -83,7 +83,8 @@ pub(super) fn parse(
     Ok(parsed)
 }
 
-/// The `--prefix` that selects subjects, if it ends in a number: `user://1` selects `user://12`.
+/// The `--prefix` that selects subjects, if it is empty or ends in a number: `user://1` selects
+/// `user://12`.
 fn open_prefix(matches: &ArgMatches) -> Option<String> {
     match matches.subcommand() {
         // The first two put their prefix before the names of rows, and an erasure takes whole ones.
@@ -91,8 +92,9 @@ fn open_prefix(matches: &ArgMatches) -> Option<String> {
         Some((_, inner)) => open_prefix(inner),
         None => {
             let prefix = matches.try_get_one::<String>("prefix").ok()??;
-            let (_, last) = prefix.rsplit_once('/')?;
-            last.parse::<u64>().is_ok().then(|| prefix.clone())
+            let is_number = |(_, last): (_, &str)| last.parse::<u64>().is_ok();
+            let is_open = prefix.rsplit_once(['/', ':']).is_some_and(is_number);
+            (is_open || prefix.is_empty()).then(|| prefix.clone())
         }
     }
 }

@@ -99,6 +99,8 @@ class Claim:
     """The same for `predicate`."""
     checked: tuple[int, int] | None = None
     """If gold standards have checked its author: it was right so often, of so many."""
+    keys: tuple[str, ...] = field(default=(), repr=False, compare=False)
+    """The keys that signed it. A linked key differs from its identity in `agents`."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
@@ -385,6 +387,7 @@ class Reader:
             stated_subject=claim.get("stated_subject", ""),
             stated_predicate=claim.get("stated_predicate", ""),
             checked=(checked["right"], checked["of"]) if checked else None,
+            keys=tuple(claim.get("signed_by") or agents),
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:

@@ -10,6 +10,7 @@ import asyncio
 import json
 import operator
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
@@ -30,6 +31,7 @@ from langgraph.store.base import (
 
 from stemedb.background import begin, finish
 from stemedb.blocking import Memory
+from stemedb.embedders import EmbeddingError
 from stemedb.errors import StemeError
 from stemedb.values import to_json, to_vector
 
@@ -123,7 +125,8 @@ class StemeStore(BaseStore):
             if not _item(answer):
                 return
             claims = (answer.winner, *answer.supporting, *answer.overruled)
-            if any(it and self._memory.key.id not in it.agents for it in claims):
+            own = self._memory.key.id
+            if any(it and own not in (*it.agents, *it.keys) for it in claims):
                 raise
             await self._memory.forget(subject, key, aliases="ignore")
 
@@ -146,7 +149,9 @@ class StemeStore(BaseStore):
         wanted = limit = op.offset + op.limit
         query: str | list[float] = str(op.query)
         if self._memory.embed:
-            query = to_vector(await asyncio.to_thread(self._memory.embed, str(op.query)))
+            # Then `search` tries the model once more, and else warns that it goes by words.
+            with suppress(EmbeddingError):
+                query = to_vector(await asyncio.to_thread(self._memory.embed, str(op.query)))
         while True:
             hits = await self._hits(query, limit, terms)
             current = await self._by_present_values(query, hits)
@@ -179,7 +184,7 @@ class StemeStore(BaseStore):
                 current.append(hit)
             elif hit.winner:
                 item = {"subject": hit.subject, "predicate": hit.predicate}
-                again = await self._hits(query, 1, _TERMS | item | {"agent": hit.winner.agents[0]})
+                again = await self._hits(query, 1, _TERMS | item | {"agent": hit.winner.keys[0]})
                 current += [it for it in again if it.match not in it.overruled]
         if isinstance(query, str):
             return current

@@ -163,6 +163,8 @@ class Nodes:
             while True:
                 async with watched(client, url, self._urls):
                     piece = await anext(pieces, None)
+                if piece is None and begun:
+                    raise httpx.ReadError("the stream ends within a line")
                 if piece is None:
                     return
                 *lines, begun = (begun + piece).split(b"\n")
