@@ -120,3 +120,62 @@ fn the_kept_order_of_days_applies_to_ids_and_to_no_other_column() {
     node.run("merge");
     assert_eq!(row(&node, "sales/S1"), expected);
 }
+
+#[test]
+fn a_row_whose_own_id_names_nobody_takes_no_other_rows_customer() {
+    let lines = "line_id,order_id,customer_id\nL1,O1,C1\nL2,O1,C1\nL3,O3,C2\nL4,O3,C9\n";
+    let files = [
+        ("lines.csv", lines),
+        ("orders.csv", ORDERS),
+        ("customers.csv", CUSTOMERS),
+    ];
+    let node = merged(&files, "");
+    assert_eq!(row(&node, "lines/L3"), "L3,O3,C2,30,Bor,Rome");
+    assert_eq!(row(&node, "lines/L4"), "L4,O3,C9,30,,");
+}
+
+#[test]
+fn a_named_key_leaves_the_other_look_ups_alone() {
+    let orders = "id,customer_id,product_id\n1,1,1\n2,1,2\n3,2,2\n4,2,3\n5,3,1\n";
+    let customers = "id,name\n1,Acme\n2,Bor\n3,Cob\n";
+    let products = "id,title,maker_id\n1,Nail,M1\n2,Screw,M2\n3,Saw,M1\n";
+    let makers = "maker_id,land\nM1,DE\nM2,FR\n";
+    let by_name = [
+        orders.replacen("id", "order_id", 1),
+        customers.replacen("id", "customer_id", 1),
+        products.replacen("id", "product_id", 1),
+    ];
+    for ([orders, customers, products], key) in [
+        ([orders, customers, products], "id,customer_id"),
+        (by_name.each_ref().map(String::as_str), "customer_id"),
+    ] {
+        let files = [
+            ("orders.csv", orders),
+            ("customers.csv", customers),
+            ("products.csv", products),
+            ("makers.csv", makers),
+        ];
+        let node = merged(&files, &format!("--on {key}"));
+        assert_eq!(row(&node, "orders/2"), "2,1,2,Acme,Screw,M2,FR", "{key}");
+    }
+}
+
+#[test]
+fn a_decided_id_also_moves_a_look_up_that_the_plan_does_not_name() {
+    let orders = "order_id,customer_id,total\nO1,C1,10\nO3,C2,30\nO5,C3,50\n";
+    let node = merged(&[("orders.csv", orders), ("customers.csv", CUSTOMERS)], "");
+    node.write("orders.csv", ORDERS);
+    node.run("merge");
+    node.run("decide merged://orders/O2 customer_id C2 --reason rebooked");
+    node.run("merge");
+    assert_eq!(row(&node, "orders/O2"), "O2,C2,20,Bor,Rome");
+}
+
+#[test]
+fn a_customer_whose_line_is_refused_stays_in_her_orders() {
+    let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
+    let before = lines(&node);
+    edit(&node, "customers.csv", "Bor,", "Bor, Inc,");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    assert_eq!(lines(&node), before);
+}

@@ -240,17 +240,12 @@ impl<'a> CorrectionTarget<'a> {
             && self.written_pairs(&known.refused) == file.different)
     }
 
-    /// The decided values by subject and predicate, if any rows look up others.
-    pub(super) fn decided_links(
+    /// The decided values, by subject and predicate.
+    pub(super) fn decided_values(
         &self,
-        plan: &PlanFile,
         new: &NewCorrections,
     ) -> Result<BTreeMap<String, BTreeMap<String, String>>, CommandFailure> {
-        let mut links = (plan.plan.files.iter()).flat_map(|it| it.place.link_predicates());
         let mut decided = BTreeMap::<_, BTreeMap<_, _>>::new();
-        if links.next().is_none() {
-            return Ok(decided);
-        }
         let in_force = decisions::under(self.database.writer.client, &self.prefix)?.written;
         let all = in_force.iter().chain(&new.decisions);
         for decision in all {

@@ -131,7 +131,7 @@ impl MergeCommand {
         let resolve = || output::resolve_table(client, &plan, &progress);
         let before = may_be_unchanged.then(resolve).transpose()?;
         history.recall_rows(&mut known, before.as_ref().map(|it| &it.hash))?;
-        known.decided = correcting.decided_links(&plan, &new)?;
+        known.decided = correcting.decided_values(&new)?;
 
         progress.begin_step("matching");
         let mut matched = plan.match_rows(&mut known);

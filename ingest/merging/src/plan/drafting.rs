@@ -269,11 +269,16 @@ impl PlanDraft {
             name: stem(Path::new(place.sheet.as_ref().unwrap_or(&place.path))),
             table: tables.first_table(),
         }));
-        let references = match shared_key.is_empty() && settings.look_ups {
+        let mut references = match settings.look_ups {
             true => possible_references(&tables),
             false => Vec::new(),
         };
-        plan.key_advice = references.first().map(PossibleReference::advice);
+        references.retain(|it| {
+            shared_key.is_empty()
+                || settings.look_ups_by_reference && it.is_beside(&shared_key, &tables)
+        });
+        plan.key_advice =
+            (references.first().filter(|_| shared_key.is_empty())).map(PossibleReference::advice);
         let mut names = key_names(&tables, &shared_key, &references);
         let mut files = survey_files(plan, new.clone(), &names)?;
         must_share_a_key(&files, prefix, named_key)?;
@@ -281,8 +286,10 @@ impl PlanDraft {
         for (number, names) in names.iter_mut().enumerate() {
             if let Some(look_up) = look_ups.iter().find(|it| it.to == number) {
                 names.note_looked_up(look_up.label());
-            } else if look_ups.iter().any(|it| it.from == number) {
-                names.note_referring();
+                continue;
+            }
+            for look_up in look_ups.iter().filter(|it| it.from == number) {
+                names.note_referring(look_up.is_beside_key);
             }
         }
         look_ups::note_planned(&files, &look_ups, &mut names);

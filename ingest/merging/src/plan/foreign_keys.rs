@@ -47,9 +47,10 @@ pub(super) struct PossibleReference<'a> {
 }
 
 impl KeyNames {
-    /// Notes that this file looks up rows, and so builds its subjects from a key of its own.
-    pub(super) fn note_referring(&mut self) {
-        self.shared.clear();
+    /// Notes that this file looks up rows. Unless it does so beside the shared key, it builds its
+    /// subjects from a key of its own.
+    pub(super) fn note_referring(&mut self, is_beside_key: bool) {
+        self.shared.retain(|_| is_beside_key);
         self.role.get_or_insert(ReferenceRole::Referring);
     }
 
@@ -64,6 +65,19 @@ impl<'a> PossibleReference<'a> {
     pub(super) fn column_between(&self, [from, to]: [&NamedTable<'_>; 2]) -> Option<&'a str> {
         let is_plain = self.is_named && self.repeats;
         (is_plain && self.from == from.name && self.to == to.name).then_some(self.column)
+    }
+
+    /// Whether this is a plain reference to a file that the `shared` key is not meant for. With
+    /// `--on id,customer_id`, the `id` of a product is no part of that key.
+    pub(super) fn is_beside(&self, shared: &[String], files: &[NamedTable<'_>]) -> bool {
+        let is_of_key = shared.iter().any(|it| is_same_name(it, self.column));
+        let lacks_key =
+            |it: &NamedTable<'_>| it.name == self.to && it.columns_among(shared).is_empty();
+        let has_foreign_key = |it: &NamedTable<'_>| it.foreign_key(files, shared).is_some();
+        self.is_named
+            && self.repeats
+            && !is_of_key
+            && files.iter().any(|it| lacks_key(it) || has_foreign_key(it))
     }
 
     /// Says how to join the files by this column.
@@ -127,7 +141,11 @@ pub(super) fn key_names(
             .iter()
             .find(|it| it.is_named && it.to == file.name);
         KeyNames {
-            shared: foreign.map_or_else(|| all.clone(), |it| vec![it.to_owned()]),
+            shared: match foreign {
+                Some(name) => vec![(*name).to_owned()],
+                None if referred_by.is_some() => Vec::new(),
+                None => all.clone(),
+            },
             of_id: reference.map(|it| it.column.to_owned()),
             has_foreign_key: foreign.is_some(),
             role,

@@ -14,6 +14,8 @@ pub(super) struct FileLookUp {
     pub(super) from: usize,
     pub(super) to: usize,
     links: Vec<LinkedColumns>,
+    /// Whether the looked-up file has no part in the shared key, which the other may then keep.
+    pub(super) is_beside_key: bool,
 }
 
 /// A column that refers to another file, and the column of that file which has the same values.
@@ -65,6 +67,7 @@ pub(super) fn find(
                 from: from.drafted.number,
                 to: to.drafted.number,
                 links,
+                is_beside_key: by_reference && to.key.is_empty(),
             }));
         }
     }
@@ -110,7 +113,7 @@ pub(super) fn note_planned(files: &[DraftedFile], found: &[FileLookUp], names: &
             if file.number == target.number {
                 names.note_looked_up(label.clone());
             } else if has_ids && file.file.place.looked_up_by.is_none() {
-                names.note_referring();
+                names.note_referring(false);
             }
         }
     }
@@ -205,7 +208,7 @@ impl SurveyedTable<'_> {
     /// Many rows repeat an id like `supplierID`, which the other file has once.
     fn by_equal_name(&self, to: &Self) -> Option<Vec<LinkedColumns>> {
         let columns = self.table.table.columns.iter();
-        let columns = columns.filter(|_| self.key.is_empty() && to.key.is_empty());
+        let columns = columns.filter(|it| to.key.is_empty() && !self.key.contains(&&***it));
         let ids = columns.filter(|it| is_id(it) && letters(it).len() > "id".len());
         let mut pairs = ids.filter_map(|own| {
             let mut others = to.table.table.columns.iter();

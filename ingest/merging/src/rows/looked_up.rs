@@ -8,6 +8,7 @@
 
 use super::MatchedRows;
 use super::references::FileLink;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Indexes of files in the plan.
@@ -52,11 +53,13 @@ struct LookUpSearch<'t, Row> {
     files: BTreeMap<&'t str, FileSet>,
     /// The rows that matching has found for each group, each as its file and its subject.
     found: BTreeMap<&'t str, Vec<(usize, &'t str)>>,
+    /// The subjects of the rows that stay from an earlier edition, by their files and ids.
+    kept: BTreeMap<(usize, Vec<String>), &'t str>,
 }
 
 /// The look-ups of one row so far. It takes at most one row from each file.
-struct HostRow<'t> {
-    period: &'t str,
+struct HostRow<'t, Row> {
+    row: &'t Row,
     files: FileSet,
     taken: Vec<TakenRow>,
 }
@@ -148,6 +151,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
             indexes: names.zip(0..).collect(),
             files: BTreeMap::new(),
             found: BTreeMap::new(),
+            kept: BTreeMap::new(),
         };
         for (file, subject) in matched.stored_subjects() {
             this.files.entry(root(subject)).or_default().insert(file);
@@ -156,7 +160,29 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
                 found.push((file, subject));
             }
         }
+        this.add_kept_rows();
         this
+    }
+
+    /// Adds the rows that no file has now, but that stay since their file has a refused line.
+    fn add_kept_rows(&mut self) {
+        let files = self.matched.files.iter().enumerate();
+        let mut files = Vec::from_iter(files.filter(|(_, it)| it.has_refused_rows()));
+        files.sort_by_key(|(_, it)| Reverse(it.prefix.len()));
+        for row in self.rows.iter().filter(|_| !files.is_empty()) {
+            let group = self.matched.groups.root(row.subject());
+            let file = (files.iter()).find(|(_, it)| row.subject().starts_with(&it.prefix));
+            if let Some((place, file)) = file.filter(|_| !self.files.contains_key(group)) {
+                self.files.insert(group, FileSet::from([*place]));
+                let id = file.looked_up_by.iter().map(|it| self.text(row, it));
+                let id = id.collect::<Option<Vec<_>>>();
+                self.kept.extend(id.map(|id| ((*place, id), row.subject())));
+            }
+        }
+    }
+
+    fn text(&self, row: &Row, predicate: &str) -> Option<String> {
+        row.text(self.matched.columns.root(predicate))
     }
 
     fn by_host(&self) -> Vec<Option<Vec<TakenRow>>> {
@@ -190,7 +216,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
     fn taken_by(&self, row: &'t Row) -> Vec<TakenRow> {
         let own = self.files_of(row.subject());
         let mut host = HostRow {
-            period: row.period(),
+            row,
             files: own.clone(),
             taken: Vec::new(),
         };
@@ -205,28 +231,36 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
         host.taken
     }
 
-    /// Lets `host` take the rows that the cells of these `files` name in `row`.
-    fn follow_links(&self, row: &Row, files: &FileSet, host: &mut HostRow<'t>) {
-        let MatchedRows {
-            links,
-            columns,
-            groups,
-            refused,
-            ..
-        } = self.matched;
-        let links = links.iter().filter(|it| files.contains(&it.from));
-        let targets = links.filter_map(|link| {
-            let id = link.predicates.iter().map(|it| row.text(columns.root(it)));
-            let target = link.row_of(&id.collect::<Option<Vec<_>>>()?)?;
-            let pair = [row.subject(), target].map(|it| groups.root(it).to_owned());
-            (!refused.contains(&pair)).then_some((link.to, target))
-        });
+    /// Lets `host` take the rows to which these `files` of `row` refer. An id is the one that the
+    /// table shows, which may be that of a nearer row.
+    fn follow_links(&self, row: &Row, files: &FileSet, host: &mut HostRow<'t, Row>) {
+        let taken = host.taken.iter().filter_map(|it| self.rows.get(it.index));
+        let nearest_first = Vec::from_iter([host.row].into_iter().chain(taken));
+        let shown = |name: &String| nearest_first.iter().find_map(|it| self.text(it, name));
+        let is_refused = |row: &Row, target: &str| {
+            let pair = [row.subject(), target].map(|it| self.matched.groups.root(it).to_owned());
+            self.matched.refused.contains(&pair)
+        };
+        let links = self.matched.links.iter();
+        let targets = links
+            .filter(|it| files.contains(&it.from))
+            .filter_map(|link| {
+                let id = link
+                    .predicates
+                    .iter()
+                    .map(shown)
+                    .collect::<Option<Vec<_>>>()?;
+                let target = link.row_of(&id);
+                let target = target.or_else(|| self.kept.get(&(link.to, id)).copied())?;
+                let is_taken = !is_refused(row, target) && !is_refused(host.row, target);
+                is_taken.then_some((link.to, target))
+            });
         self.take(&Vec::from_iter(targets), host);
     }
 
     /// Lets `host` take rows, each given by its file and its subject, and then those that they look
     /// up. It takes the row of its own period, or else the undated one.
-    fn take(&self, targets: &[(usize, &str)], host: &mut HostRow<'t>) {
+    fn take(&self, targets: &[(usize, &str)], host: &mut HostRow<'t, Row>) {
         let kind = |file: &usize| {
             let predicates = self.matched.files.get(*file).map(|it| &it.looked_up_by);
             predicates.filter(|it| !it.is_empty())
@@ -235,7 +269,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
         for (file, subject) in targets {
             let group = self.matched.groups.root(subject);
             let index = |period| self.indexes.get(&[group, period]).copied();
-            let index = index(host.period).or_else(|| index(""));
+            let index = index(host.row.period()).or_else(|| index(""));
             let mut files = &self.files_of(subject) - &host.files;
             // A person may have joined a customer and a product to one order.
             files.retain(|it| (kind(file).zip(kind(it))).is_none_or(|(one, other)| one == other));

@@ -31,7 +31,7 @@ use matching::{
     CandidateCache, JoinedNames, KnownNames, MatchTerms, ProposedAlias, RowTable, StatedCell,
     SuspectSubject,
 };
-use references::{FileLink, PlannedLookUps};
+use references::{DecidedIds, FileLink, PlannedLookUps};
 use serde::{Deserialize, Serialize};
 use source::{SourceRows, SourceThing};
 use std::collections::{BTreeMap, BTreeSet};
@@ -183,6 +183,7 @@ impl MatchedRows {
         key_notes.extend(planned.notes.iter().cloned());
         key_notes.extend(key_notes::on_spellings(&planned.doubly_spelt));
         key_notes.extend(key_notes::on_new_joins(&files, &known.earlier));
+        let decided_ids = DecidedIds::of(&files, known, &terms);
         let mixed = MixedCells::of(&files);
         let sizes = files
             .iter()
@@ -202,6 +203,9 @@ impl MatchedRows {
             matches.rows.into_iter().partition(is_accepted);
         let (mut look_ups, open): (Vec<_>, Vec<_>) =
             matches.look_ups.into_iter().partition(is_accepted);
+        if settings.look_ups_by_reference {
+            decided_ids.apply(&mut look_ups);
+        }
         // The plan asks for these look-ups, so no minimum score applies to them.
         look_ups.extend(planned.pairs);
         copies::follow_originals(&files, known, &mut joins, &mut look_ups);

@@ -10,6 +10,7 @@ use super::source::{SourceRows, SourceThing};
 use crate::aliases::{AliasKind, names};
 use crate::plan::MergeSettings;
 use dates::DateOrder;
+use intake::is_id;
 use matching::{MatchTerms, ProposedAlias, StatedValue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,6 +52,13 @@ pub(super) struct FileLink {
 struct DecidedValues<'k> {
     terms: &'k MatchTerms,
     values: BTreeMap<[&'k str; 2], &'k str>,
+}
+
+/// The decisions on ids by which the plan looks nothing up, since few rows once repeated them.
+pub(super) struct DecidedIds<'k> {
+    decided: DecidedValues<'k>,
+    /// For each predicate that is a file's key, the subjects by their ids.
+    rows: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// What a file has to do with the look-ups.
@@ -100,7 +108,7 @@ impl PlannedLookUps {
             for (place, (file, role)) in files.iter().zip(&mut roles).enumerate() {
                 if file.looked_up_by == *predicates {
                     role.kind = kind;
-                } else if refers(file, predicates) {
+                } else if refers(file, target, settings) {
                     role.refers = true;
                     sides.push(FileIds {
                         file,
@@ -285,12 +293,46 @@ fn spell_out_days(sides: &mut [FileIds<'_>]) -> Vec<String> {
     notes
 }
 
-/// Whether a file has ids under `predicates`, and they do not name its own rows.
-fn refers(file: &SourceRows, predicates: &[String]) -> bool {
+impl<'k> DecidedIds<'k> {
+    /// Indexes the files whose key is one id, if anything is decided.
+    pub(super) fn of(files: &[SourceRows], known: &'k KnownRows, terms: &'k MatchTerms) -> Self {
+        let mut rows = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for file in files.iter().filter(|_| !known.decided.is_empty()) {
+            if let [Some(predicate)] = file.key_parts.as_slice()
+                && is_id(predicate)
+            {
+                let ids = ids(file.things.iter(), std::slice::from_ref(predicate), None);
+                let own = ids.map(|(id, subject)| (id.concat(), subject.to_owned()));
+                rows.entry(predicate.clone()).or_default().extend(own);
+            }
+        }
+        let decided = DecidedValues::of(known, terms);
+        Self { decided, rows }
+    }
+
+    /// Points the look-ups that matching has found at the rows that decided ids name.
+    pub(super) fn apply(&self, pairs: &mut Vec<ProposedAlias>) {
+        for (predicate, rows) in &self.rows {
+            let subjects = BTreeSet::from_iter(rows.values());
+            pairs.retain_mut(|ProposedAlias { from, to, .. }| {
+                let id = self.decided.get(to, predicate);
+                let Some(id) = id.filter(|_| subjects.contains(from)) else {
+                    return true;
+                };
+                rows.get(&id).inspect(|it| from.clone_from(it)).is_some()
+            });
+        }
+    }
+}
+
+/// Whether a file has the ids by which `target` is looked up, and they do not name its own rows.
+fn refers(file: &SourceRows, target: &SourceRows, settings: &MergeSettings) -> bool {
+    let predicates = &target.looked_up_by;
+    let may_be_keyed = settings.look_ups_by_reference && !target.shares_subjects;
     let is_key = file.key_predicates == BTreeSet::from_iter(predicates.iter().cloned());
     let are_own = is_key && file.key_counts().values().all(|it| *it == 1);
     let has_id = ids(file.things.iter(), predicates, None).next().is_some();
-    has_id && !file.shares_subjects && !are_own
+    has_id && (may_be_keyed || !file.shares_subjects) && !are_own
 }
 
 fn has_several_ids(thing: &SourceThing, predicates: &[String]) -> bool {

@@ -141,6 +141,11 @@ impl SourceRows {
         self.keyless_subject.as_ref() == Some(&thing.written_key)
     }
 
+    pub(crate) fn has_refused_rows(&self) -> bool {
+        let is_refused = |it: &PlacedRow| matches!(it.thing, Err(RowOmission::Refused(_)));
+        self.inputs.iter().any(is_refused)
+    }
+
     /// The predicates whose values a row gets when it looks up one of these rows.
     pub(crate) fn passed_predicates(&self) -> impl Iterator<Item = &String> {
         (self.predicates.iter()).filter(|it| !self.looked_up_by.contains(it))
