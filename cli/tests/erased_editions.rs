@@ -596,14 +596,45 @@ fn an_export_of_one_source_revives_no_value_that_its_author_has_replaced_or_ende
     node.run("identity add");
     let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
     let [first, second] = ["First", "Second"].map(|it| id(&format!("record add source {it}")));
-    for name in ["ada", "bob", "cy", "di"] {
+    for name in ["ada", "bob", "cy", "di", "ed"] {
         id(&format!("assert p://{name} phone old --source {first}"));
     }
     id(&format!("assert p://ada phone new --source {second}"));
     node.run("record value correct p://bob phone new");
     node.run("record value end p://cy phone --period 2025-06-30");
+    id("assert p://ed phone new --valid-from 2025-01-01");
+    let said = node.warns(&format!("record export --source {first}"));
+    assert!(said.contains("replace 1 claim for some periods"), "{said}");
     let copy = copy_of(&node, &format!("--source {first}"));
-    assert_eq!(table_with(&copy, "--valid-at now"), "di,old");
+    assert_eq!(table_with(&copy, "--valid-at now"), "di,old ed,old");
     let past = table_with(&copy, "--valid-at 2024");
-    assert_eq!(past.matches("old").count(), 2, "{past}");
+    assert_eq!(past.matches("old").count(), 3, "{past}");
+}
+
+#[test]
+fn a_linked_key_supersedes_while_it_is_linked_whichever_epoch_is_erased_first() {
+    for erases_old_first in [true, false] {
+        let node = NodeFolder::start();
+        let ann = node.json("identity add --name ann --out keys/ann.key")["agent_id"].clone();
+        let pad = node.json("identity add --name pad --out keys/pad.key")["agent_id"].clone();
+        let [ann, pad] = [&ann, &pad].map(|it| it.as_str().unwrap());
+        node.run(&format!("identity join pad --identity {ann}"));
+        node.run(&format!("identity link {pad} --key ann"));
+        let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+        let old = id("record add epoch old --key ann");
+        id(&format!("assert p://ada phone x --epoch {old} --key ann"));
+        id("assert p://bob phone y --key ann");
+        let new = id(&format!(
+            "record add epoch new --supersedes {old} --key pad"
+        ));
+        let mut epochs = [new, old];
+        epochs.rotate_left(erases_old_first.into());
+        for epoch in epochs {
+            node.run(&format!("record erase {epoch} --yes"));
+        }
+        let table = || table_with(&node, "--lens epoch_aware:recency");
+        assert_eq!(table(), "bob,y");
+        node.run(&format!("identity unlink {pad} --key ann"));
+        assert_eq!(table(), "ada,x bob,y");
+    }
 }

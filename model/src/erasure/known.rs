@@ -113,29 +113,32 @@ impl ErasureNotes {
         as_of: Stamp,
     ) -> Option<(Stamp, RecordId)> {
         let record = start_of(&id.0);
-        let own_keys = standing.identities.keys_of_all(authors);
+        let notes = self.evidence.get(&record)?.iter();
+        let AuthorStanding {
+            curators,
+            identities,
+            admission,
+            ..
+        } = standing;
         let counts = |note: &ErasureNote, since: Stamp| {
             let Some(key) = note.judge() else {
                 return false;
             };
-            let mut known = standing.curators.iter().chain(own_keys.iter());
-            match known.find(|it| KeyStart::of(**it) == key) {
-                Some(key) => {
-                    standing.admission.bar(&[*key], since).is_none()
-                        && standing.may_judge::<AgentId, AgentId>(&[*key], since, authors)
-                }
+            let named = curators
+                .iter()
+                .chain(authors)
+                .chain(admission.blocked.keys());
+            let mut known = named.copied().chain(identities.known_keys());
+            let Some(key) = known.find(|it| KeyStart::of(*it) == key) else {
                 // Both epochs are erased, and only the beginning of their author's key is left.
-                None => self.all.contains(&ErasureNote::Author { record, key }),
-            }
+                return self.all.contains(&ErasureNote::Author { record, key });
+            };
+            admission.bar(&[key], since).is_none()
+                && (standing.may_judge::<AgentId, AgentId>(&[key], since, authors)
+                    || identities.keys(key).any(|it| self.is_author(id, it)))
         };
-        let notes = self.evidence.get(&record)?.iter();
         let counting = notes.filter(|(note, since)| **since <= as_of && counts(note, **since));
         counting.map(|(note, since)| (*since, note.id())).min()
-    }
-
-    /// Whether an erased epoch by `key` had superseded the epoch `id`.
-    pub fn has_superseded(&self, id: RecordId, key: AgentId) -> bool {
-        self.all.contains(&ErasureNote::superseded_epoch(id, key))
     }
 
     /// Whether any note concerns the source or epoch `id`.

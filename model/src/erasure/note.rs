@@ -74,7 +74,7 @@ pub enum ErasureNote {
         /// A key that had signed the erased epoch. The note counts where that key's epoch would.
         key: KeyStart,
     },
-    /// A key, or an identity, was an author of an erased source or epoch that had been ended.
+    /// A key was an author of an erased source or epoch that had been ended.
     Author {
         /// The beginning of the id of the source or the epoch.
         record: [u8; 19],

@@ -22,7 +22,7 @@ use model::record::{CellKey, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
@@ -348,19 +348,12 @@ fn notes_on_evidence(
 ) -> Result<Vec<ErasureNote>, ContextError> {
     let authors = body.authors().as_slice();
     let own_keys = identities.keys_of_all(authors);
-    let mut named = BTreeSet::new();
+    let mut may_be_ended = reader.erasure_notes(|notes| notes.has_evidence(id));
     for relation in [ReferenceKind::Retraction, ReferenceKind::Supersedes] {
-        if reader.may_be_referred_to((&id).into(), relation, own_keys.iter())? {
-            named.extend(
-                authors
-                    .iter()
-                    .flat_map(|it| [*it, identities.identity(*it)]),
-            );
-        }
+        may_be_ended |= reader.may_be_referred_to((&id).into(), relation, own_keys.iter())?;
     }
-    let has_superseded = |key: &&AgentId| reader.erasure_notes(|it| it.has_superseded(id, **key));
-    named.extend(own_keys.iter().filter(has_superseded));
-    let mut notes = Vec::from_iter(named.into_iter().map(|key| ErasureNote::author(id, key)));
+    let named = authors.iter().filter(|_| may_be_ended);
+    let mut notes = Vec::from_iter(named.map(|key| ErasureNote::author(id, *key)));
     if let RecordBody::Epoch(epoch) = body {
         for old in epoch.succession.iter().flat_map(|it| it.epochs()) {
             notes.extend((authors.iter()).map(|key| ErasureNote::superseded_epoch(*old, *key)));

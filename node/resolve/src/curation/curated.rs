@@ -228,7 +228,7 @@ pub fn whole(
 }
 
 /// The authors of the source or epoch `id`, whose record is `record` if the store has it. Of an
-/// erased one, only those are known whose keys have ended it by `relation`.
+/// erased one, only those are known whose identities have ended it by `relation`.
 pub fn evidence_authors(
     reader: &StoreReader,
     standing: &AuthorStanding,
@@ -243,8 +243,8 @@ pub fn evidence_authors(
     let is_author = |key: &AgentId| reader.erasure_notes(|notes| notes.is_author(id, *key));
     let mut take = |end: StoredRecord| {
         let keys = end.agents().into_iter();
-        let names = keys.flat_map(|key| [key, standing.identities.identity(key)]);
-        authors.extend(names.filter(is_author));
+        let linked = keys.flat_map(|key| standing.identities.keys(key));
+        authors.extend(linked.filter(is_author));
     };
     let from = LogPosition::START;
     reader.visit_referring((&id).into(), relation, from, Stamp::MAX, &mut take)?;

@@ -108,7 +108,7 @@ impl ExportPart {
 
         selection.add_context();
         let mut fetched = fetch(client, selection.missing())?;
-        let mut notes = ended(client, selection.rivalled())?;
+        let mut notes = ended(client, &selection)?;
         let mut replaced = ReplacedCells::default();
         let is_judge =
             |key: &str| AgentId::from_hex(key).is_some_and(|it| judges.contains(&KeyStart::of(it)));

@@ -9,9 +9,9 @@ use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
 use model::record::{PredicateRule, SPARES_META_KEY, TableEdition};
-use model::{RecordId, RecordKind};
+use model::{AgentId, RecordId, RecordKind};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use terminal::failure::CommandFailure;
 
@@ -33,11 +33,11 @@ pub(super) struct PartSelection<'a> {
     cited: BTreeSet<String>,
     /// The parents of the claims that are left out.
     parents: BTreeSet<String>,
-    /// The selected claims of one source, by their authors' questions, each with its value.
-    stated: BTreeMap<OwnQuestion, Vec<(RecordId, Value)>>,
-    /// The questions on which the authors also have claims that cite another source, or none. An
-    /// imported claim is not among these, since its edition ends those that it has replaced.
-    restated: BTreeSet<OwnQuestion>,
+    /// The selected claims of one source, by their subjects and predicates.
+    stated: BTreeMap<[String; 2], Vec<StatedClaim>>,
+    /// The questions that also have claims which cite another source, or none. An imported claim is
+    /// not among these, since its edition ends those that it has replaced.
+    restated: BTreeSet<[String; 2]>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
     editions: BTreeSet<EditionId>,
     authors: BTreeSet<String>,
@@ -50,8 +50,12 @@ pub(super) struct PartSelection<'a> {
     joined: BTreeSet<String>,
 }
 
-/// A hash of a claim's authors, subject and predicate.
-type OwnQuestion = [u8; 32];
+/// A claim that cites the selected source.
+pub(super) struct StatedClaim {
+    pub(super) id: RecordId,
+    pub(super) signer: AgentId,
+    value: Value,
+}
 
 /// The fields of a record that the selection looks at.
 #[derive(Default, Deserialize)]
@@ -90,9 +94,8 @@ struct ExportedRecord {
 }
 
 impl ExportedRecord {
-    fn own_question(&self) -> OwnQuestion {
-        let names = json!([self.authors, self.subject, self.predicate]);
-        *blake3::hash(names.to_string().as_bytes()).as_bytes()
+    fn question(&self) -> [String; 2] {
+        [&self.subject, &self.predicate].map(|it| it.clone().unwrap_or_default())
     }
 
     /// Whether this claim may end a value. Such a claim cites no source.
@@ -151,7 +154,7 @@ impl<'a> PartSelection<'a> {
         let is_left_out = is_claim && !is_selected && !(is_by_source && record.may_be_end());
         if is_elsewhere || is_left_out {
             if is_by_source && record.meta.get(EDITION_META_KEY).is_none() {
-                self.restated.insert(record.own_question());
+                self.restated.insert(record.question());
             }
             self.parents.extend(record.parent_hash);
             return Ok(());
@@ -161,8 +164,14 @@ impl<'a> PartSelection<'a> {
         record.id = Some(id_of(&canonical_bytes(parsed.body())));
         record.line = line;
         if is_selected && is_by_source {
-            let claims = self.stated.entry(record.own_question()).or_default();
-            claims.extend(record.id.map(|id| (id, record.object.clone())));
+            let claims = self.stated.entry(record.question()).or_default();
+            let signer = record.authors.first().and_then(|it| AgentId::from_hex(it));
+            let value = record.object.clone();
+            claims.extend((record.id.zip(signer)).map(|(id, signer)| StatedClaim {
+                id,
+                signer,
+                value,
+            }));
         }
         if is_selected {
             self.select(record);
@@ -194,12 +203,15 @@ impl<'a> PartSelection<'a> {
         self.cited.iter().filter(|id| !self.has_id(id))
     }
 
-    /// The selected claims that a left-out claim may have superseded or replaced.
-    pub(super) fn rivalled(&self) -> BTreeSet<RecordId> {
+    /// The selected claims that a left-out claim names as its parent.
+    pub(super) fn parents(&self) -> impl Iterator<Item = RecordId> {
         let parents = self.parents.iter().filter_map(|id| RecordId::from_hex(id));
-        let restated = self.restated.iter().filter_map(|it| self.stated.get(it));
-        let all = parents.chain(restated.flatten().map(|(id, _)| *id));
-        all.filter(|id| self.ids.contains(id)).collect()
+        parents.filter(|id| self.ids.contains(id))
+    }
+
+    /// The questions on which a left-out claim may have replaced selected ones, each with those.
+    pub(super) fn restated(&self) -> impl Iterator<Item = (&[String; 2], &Vec<StatedClaim>)> {
+        (self.restated.iter()).filter_map(|it| self.stated.get_key_value(it))
     }
 
     pub(super) fn has_line(&self, line: u64) -> bool {
@@ -282,12 +294,8 @@ impl<'a> PartSelection<'a> {
         let is_of_selected_source = || record.authors.iter().any(|it| self.has_author(it));
         match kind {
             RecordKind::Assertion => {
-                let mut stated = self
-                    .stated
-                    .get(&record.own_question())
-                    .into_iter()
-                    .flatten();
-                stated.any(|(_, value)| *value == record.object)
+                let mut stated = self.stated.get(&record.question()).into_iter().flatten();
+                stated.any(|it| it.value == record.object)
             }
             RecordKind::GoldStandard => false,
             RecordKind::Vote | RecordKind::Retraction | RecordKind::Embedding => {
