@@ -264,7 +264,7 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
       if (signal.aborted) pausedUntil = performance.now() + EMBEDDING_PAUSE_MS;
       throw Object.assign(new StemeError(`no answer from the embeddings service: ${cause}`), {
         cause,
-        isDown: !signal.aborted,
+        mayPass: !signal.aborted,
       });
     }
   }
@@ -288,9 +288,8 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
       pausedMs += pauseMs;
       const mayPass = cause === "loading" || cause === "busy" || cause === "error" && retries < 2;
       if (!mayPass || pausedMs > Math.max(patienceMs, cause === "loading" ? timeoutMs : 0)) {
-        throw new StemeError(
-          `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`,
-        );
+        const why = `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`;
+        throw Object.assign(new StemeError(why), { mayPass: cause === "error" });
       }
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -330,11 +329,11 @@ function onlyVector(reply) {
 /** Repeats a request while an embeddings service may be restarting.
  * @param {() => Promise<unknown>} request */
 async function onceRestarted(request) {
-  for (let pausedMs = 0;; pausedMs += RESTART_PAUSE_MS) {
+  for (const until = performance.now() + RESTART_MS_MAX;;) {
     try {
       return await request();
     } catch (error) {
-      if (!Object(error).isDown || pausedMs >= RESTART_MS_MAX) throw error;
+      if (!Object(error).mayPass || performance.now() >= until) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RESTART_PAUSE_MS));
   }
@@ -456,8 +455,8 @@ export class Memory {
    * @type {Declared["end"]} */
   async end(subject, predicate, value, options = {}) {
     refuseUndefined(arguments, ["subject", "predicate", "value"]);
-    must(options?.constructor === Object, "wrong_type", "options", "an object like { on }");
-    const { on, ...terms } = options;
+    must(options !== null, "wrong_type", "options", "an object like { on }");
+    const { on, ...terms } = optionsOf(options);
     must(on !== null && on !== "", "empty", "on", "a day or a time");
     // A short number is a year or a day, and a long one has milliseconds.
     const isTime = on instanceof Date || /:|^\d{11,}$/.test(String(on));
@@ -606,8 +605,9 @@ export class Memory {
   async history(subject, predicate, terms = {}) {
     refuseUndefined(arguments, ["subject", "predicate"]);
     required({ subject, predicate: predicate ?? "any" });
+    terms = optionsOf(terms);
     const asked = {
-      ...optionsOf(terms),
+      ...terms,
       lens: terms.lens ?? "none",
       valid_at: terms.valid_at ?? "any",
       subject,
@@ -726,9 +726,15 @@ export class Memory {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
       for (const { id: target, subject, text } of page.claims) {
-        const vector = await embed(text).then(usable).catch(async (error) => {
-          // A model that fails on a plain word too is itself at fault, so that error is thrown.
-          await onceRestarted(() => embed("hello"));
+        // A model that fails on a plain word too is itself at fault, so that error is thrown.
+        const recover = () => onceRestarted(() => embed("hello"));
+        const tryAgain = async (/** @type {any} */ error) => {
+          if (!error?.mayPass) throw error;
+          await recover();
+          return await embed(text);
+        };
+        const vector = await embed(text).catch(tryAgain).then(usable).catch(async (error) => {
+          await recover();
           this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
         });
         if (!vector) continue;
@@ -914,7 +920,10 @@ export class Memory {
     } catch (error) {
       const isAmbiguous = error instanceof StemeError && error.problem?.periods;
       if (!isAmbiguous || request.act !== "say" || request.period) throw error;
-      return await this.#drafts({ ...request, period: "all" });
+      const drafts = await this.#drafts({ ...request, period: "all" });
+      // A decision on one period must not become one on all time.
+      if ((drafts.follows?.valid_from ?? drafts.follows?.valid_to) !== undefined) throw error;
+      return drafts;
     }
   }
 
@@ -1058,7 +1067,7 @@ function required(names) {
  * @param {any} given @returns {any} */
 function optionsOf(given) {
   const isObject = typeof (given ?? {}) === "object" && !(given instanceof Date);
-  must(isObject && !Array.isArray(given), "wrong_type", "options", "an object");
+  must(isObject && !given?.[Symbol.iterator], "wrong_type", "options", "an object");
   return { ...given };
 }
 

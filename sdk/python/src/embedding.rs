@@ -1,8 +1,8 @@
 //! Asks an embeddings service by the rules of [`api_types::embedding`]. Python sends the requests.
 
 use api_types::embedding::{
-    PATIENCE_OF_CALLS, PATIENCE_OF_JOBS, ServiceCaller, ServiceFailure, ServiceLink,
-    ServiceResponse,
+    PATIENCE_OF_CALLS, PATIENCE_OF_JOBS, RECOVERY_OF_JOBS, ServiceCaller, ServiceFailure,
+    ServiceLink, ServiceResponse,
 };
 use model::record::Vector;
 use pyo3::exceptions::{PyConnectionError, PyValueError};
@@ -80,6 +80,7 @@ pub(crate) fn embed_texts(
             true => PATIENCE_OF_JOBS,
             false => PATIENCE_OF_CALLS,
         },
+        recovery: RECOVERY_OF_JOBS,
     };
     let outcome = |it: Result<Vector, _>| match it {
         Ok(vector) => VectorOrRefusal::Vector(vector.as_slice().to_vec()),

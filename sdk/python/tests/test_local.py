@@ -14,7 +14,7 @@ from importlib import metadata
 from pathlib import Path
 
 import pytest
-from stemedb import AsyncMemory, Memory, StemeError
+from stemedb import AsyncMemory, Memory, RefusedError, StemeError
 
 END_WAIT_S_MAX = 60
 WRITER = """
@@ -73,6 +73,16 @@ def test_a_decision_signs_what_the_sources_stated(monkeypatch: pytest.MonkeyPatc
         assert ann.table()[0].cells["is"].sources_changed
         [conflict] = ann.contested()
         assert "the sources have changed since" in str(conflict.decision)
+
+
+@pytest.mark.usefixtures("folder")
+def test_a_curators_new_fact_overwrites_no_decision_on_another_period() -> None:
+    with Memory("./memory") as mine:
+        mine.decide("a://1", "is", "old", reason="filed", period="2020")
+        mine.decide("a://1", "is", "new", reason="filed", period="since 2026")
+        with pytest.raises(RefusedError, match="period"):
+            mine.say("a://1", "is", "newer")
+        assert mine.ask("a://1", "is", valid_at="2020").value == "old"
 
 
 def test_two_programs_lose_nothing_when_one_is_killed(folder: Path) -> None:

@@ -7,8 +7,8 @@ use crate::error::Cause;
 use crate::transport::{HttpTransport, unreached};
 use crate::{ClientError, tls};
 use api_types::embedding::{
-    EmbeddedTexts, PATIENCE_OF_CALLS, PATIENCE_OF_JOBS, PLAIN_TEXT, REPLY_BYTES_MAX, ServiceCaller,
-    ServiceFailure, ServiceLink, ServiceResponse, TIMEOUT_DEFAULT,
+    EmbeddedTexts, PATIENCE_OF_CALLS, PATIENCE_OF_JOBS, PLAIN_TEXT, RECOVERY_OF_JOBS,
+    REPLY_BYTES_MAX, ServiceCaller, ServiceFailure, ServiceLink, ServiceResponse, TIMEOUT_DEFAULT,
 };
 use model::record::{ModelName, Vector};
 use reqwest::Url;
@@ -26,6 +26,7 @@ pub struct EmbeddingService {
     authorization: Option<HeaderValue>,
     wait: Duration,
     patience: Duration,
+    recovery: Duration,
     /// Is told of each pause.
     on_pause: fn(Duration),
 }
@@ -98,6 +99,7 @@ impl EmbeddingService {
             authorization,
             wait: TIMEOUT_DEFAULT,
             patience: PATIENCE_OF_CALLS,
+            recovery: Duration::ZERO,
             on_pause: |_| {},
         })
     }
@@ -115,8 +117,17 @@ impl EmbeddingService {
     pub fn patient(self, on_pause: fn(Duration)) -> Self {
         Self {
             patience: PATIENCE_OF_JOBS,
+            recovery: RECOVERY_OF_JOBS,
             on_pause,
             ..self
+        }
+    }
+
+    /// Waits at least for a moment if the service crashes on a text.
+    pub(crate) fn recovering(&self) -> Self {
+        Self {
+            recovery: self.recovery.max(PATIENCE_OF_CALLS),
+            ..self.clone()
         }
     }
 
@@ -174,6 +185,7 @@ impl EmbeddingService {
             model: self.model.as_str(),
             timeout: self.wait,
             patience: self.patience,
+            recovery: self.recovery,
         }
     }
 }

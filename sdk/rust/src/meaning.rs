@@ -45,7 +45,8 @@ impl NodeClient {
         key: &SigningKey,
         now: Timestamp,
     ) -> Result<EmbeddedClaims<'a>, ClientError> {
-        let done = service.embed_each(&Vec::from_iter(claims.iter().map(|it| it.text.as_str())));
+        let texts = Vec::from_iter(claims.iter().map(|it| it.text.as_str()));
+        let done = service.recovering().embed_each(&texts);
         let (mut vectors, mut skipped) = (Vec::new(), Vec::new());
         for (claim, vector) in claims.iter().zip(done.vectors) {
             match vector {

@@ -23,6 +23,8 @@ pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 pub const PATIENCE_OF_CALLS: Duration = Duration::from_secs(3);
 /// The longest total pause within one request of a job that embeds many claims.
 pub const PATIENCE_OF_JOBS: Duration = Duration::from_secs(300);
+/// How long a job waits for a service that has crashed.
+pub const RECOVERY_OF_JOBS: Duration = Duration::from_secs(15);
 /// Maximum number of texts in one request.
 pub const BATCH_TEXTS_MAX: usize = 32;
 /// Maximum size of a response.
@@ -36,8 +38,6 @@ const TIMEOUT_PER_TEXT: Duration = Duration::from_secs(1);
 const RETRIES_MAX: u32 = 2;
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
-/// How long a job waits for a service that has crashed.
-const RESTART_MAX: Duration = Duration::from_secs(15);
 /// Every model takes a text of this length.
 const SHORT_TEXT_BYTES: usize = 128;
 
@@ -99,6 +99,8 @@ pub struct ServiceCaller<'a, Link> {
     pub timeout: Duration,
     /// The longest total pause within one request.
     pub patience: Duration,
+    /// How long a service may need to recover from a text that it has failed on.
+    pub recovery: Duration,
 }
 
 type Failure<Link> = ServiceFailure<<Link as ServiceLink>::Fault>;
@@ -134,15 +136,23 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         texts: &[&str],
         vectors: &mut Vec<Result<Vector, Failure<Link>>>,
     ) -> Result<(), Failure<Link>> {
-        let outcome = match texts {
-            [text] => self.shortened_to_fit(text).map(|it| vec![Ok(it)]),
-            _ => self.request(texts),
+        let attempt = || {
+            let outcome = match texts {
+                [text] => self.shortened_to_fit(text).map(|it| vec![Ok(it)]),
+                _ => self.request(texts),
+            };
+            if matches!(outcome, Err(FailedRequest(_, RefusalCause::Error)))
+                && texts != [PLAIN_TEXT]
+            {
+                self.await_recovery()?;
+            }
+            Ok(outcome)
         };
-        if let Err(FailedRequest(ServiceFailure::Link(_), RefusalCause::Error)) = &outcome
-            && texts != [PLAIN_TEXT]
-        {
-            self.await_restart()?;
-        }
+        let outcome = match attempt()? {
+            // The service may have been unwell for another reason than this text.
+            Err(FailedRequest(_, RefusalCause::Error)) if texts.len() == 1 => attempt()?,
+            outcome => outcome,
+        };
         match outcome {
             Ok(found) => {
                 for (text, vector) in texts.iter().zip(found) {
@@ -153,8 +163,10 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 }
             }
             Err(FailedRequest(failure, cause)) if !cause.may_be_text() => return Err(failure),
-            Err(FailedRequest(failure, _)) if texts.len() == 1 => {
-                self.embed(PLAIN_TEXT)?;
+            Err(FailedRequest(failure, cause)) if texts.len() == 1 => {
+                if cause != RefusalCause::Error {
+                    self.embed(PLAIN_TEXT)?;
+                }
                 vectors.push(Err(failure));
             }
             // Each half that has the text would take another timeout.
@@ -172,20 +184,21 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         Ok(())
     }
 
-    /// Returns once the service takes requests again. Only a job waits for that.
-    fn await_restart(&self) -> Result<(), Failure<Link>> {
+    /// Returns once the service embeds a plain text again.
+    fn await_recovery(&self) -> Result<(), Failure<Link>> {
+        let hasty = Self {
+            patience: Duration::ZERO,
+            ..*self
+        };
         let mut paused = Duration::ZERO;
-        loop {
-            match self.request(&[PLAIN_TEXT]) {
-                Err(FailedRequest(ServiceFailure::Link(_), RefusalCause::Error))
-                    if self.is_job() && paused < RESTART_MAX =>
-                {
-                    self.link.pause(FIRST_PAUSE);
-                    paused += FIRST_PAUSE;
-                }
-                outcome => return outcome.map(drop).map_err(|it| it.0),
+        while let Err(FailedRequest(_, cause)) = hasty.request(&[PLAIN_TEXT]) {
+            if cause != RefusalCause::Error || paused >= self.recovery {
+                return self.embed(PLAIN_TEXT).map(drop);
             }
+            self.link.pause(FIRST_PAUSE);
+            paused += FIRST_PAUSE;
         }
+        Ok(())
     }
 
     fn is_job(&self) -> bool {

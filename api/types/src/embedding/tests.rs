@@ -101,6 +101,7 @@ impl PlayedService {
             model: "toy",
             timeout: TIMEOUT_DEFAULT,
             patience,
+            recovery: patience.min(RECOVERY_OF_JOBS),
         }
     }
 }
@@ -173,11 +174,11 @@ fn a_reply_needs_one_usable_vector_for_each_text() {
 }
 
 #[test]
-fn a_service_that_one_text_crashes_is_awaited_by_a_job_and_asked_again_by_a_call() {
+fn a_service_that_one_text_crashes_is_awaited_for_a_while() {
     for (patience, restart_s, skipped) in [
         (PATIENCE_OF_JOBS, 5, Some(1)),
         (PATIENCE_OF_JOBS, 60, None),
-        (PATIENCE_OF_CALLS, 0, Some(1)),
+        (PATIENCE_OF_CALLS, 1, Some(1)),
     ] {
         let mut service = PlayedService::of(vec![PlannedRefusal {
             status: CRASH,
@@ -199,9 +200,22 @@ fn one_unusable_vector_costs_no_other_text_a_second_request() {
     let service = PlayedService::default();
     let done = service.caller(PATIENCE_OF_JOBS).embed_each(&["a", "", "b"]);
     let usable = Vec::from_iter(done.vectors.iter().map(Result::is_ok));
-    // The batch, three tries of the empty text, and the plain word.
+    // The batch, and then twice three tries of the empty text and the plain word.
     assert_eq!(
         (usable, service.requests.get()),
-        (vec![true, false, true], 5)
+        (vec![true, false, true], 9)
     );
+}
+
+#[test]
+fn a_spell_of_errors_costs_no_text_its_vector() {
+    for times in 1..12 {
+        let service = PlayedService::of(vec![PlannedRefusal {
+            status: 502,
+            times: Some(times),
+            ..PlannedRefusal::default()
+        }]);
+        let done = service.caller(PATIENCE_OF_JOBS).embed_each(&["a"]);
+        assert!(matches!(done.vectors[..], [Ok(_)]), "{times}");
+    }
 }

@@ -153,7 +153,10 @@ class Actor:
         except RefusedError as error:
             if request["act"] != "say" or "period" in request or "periods" not in error.problem:
                 raise
-            return await self._drafts(request | {"period": "all"})
+            drafts = await self._drafts(request | {"period": "all"})
+            # A decision on one period must not become one on all time.
+            if {"valid_from", "valid_to"} & set(drafts.get("follows") or ()):
+                raise
         if drafts["claims"]:
             self._has_marks = drafts.get("marks", False)
         return drafts
