@@ -599,13 +599,13 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} [predicate]
-   * @param {Terms} [terms] of `GET /v1/query`
+   * @param {Terms} [options] of `GET /v1/query`
    * @returns {Promise<HistoryClaim[]>}
    */
-  async history(subject, predicate, terms = {}) {
+  async history(subject, predicate, options = {}) {
     refuseUndefined(arguments, ["subject", "predicate"]);
     required({ subject, predicate: predicate ?? "any" });
-    terms = optionsOf(terms);
+    const terms = optionsOf(options);
     const asked = {
       ...terms,
       lens: terms.lens ?? "none",
