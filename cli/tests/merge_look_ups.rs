@@ -163,7 +163,7 @@ fn a_named_key_leaves_the_other_look_ups_alone() {
 #[test]
 fn a_decided_id_also_moves_a_look_up_that_the_plan_does_not_name() {
     let orders = "order_id,customer_id,total\nO1,C1,10\nO3,C2,30\nO5,C3,50\n";
-    let node = merged(&[("orders.csv", orders), ("customers.csv", CUSTOMERS)], "");
+    let node = merged(&[("orders.csv", orders), ("crm.csv", CUSTOMERS)], "");
     node.write("orders.csv", ORDERS);
     node.run("merge");
     node.run("decide merged://orders/O2 customer_id C2 --reason rebooked");
@@ -178,4 +178,34 @@ fn a_customer_whose_line_is_refused_stays_in_her_orders() {
     edit(&node, "customers.csv", "Bor,", "Bor, Inc,");
     assert_eq!(node.output("merge").status.code(), Some(3));
     assert_eq!(lines(&node), before);
+}
+
+#[test]
+fn files_that_look_up_the_same_rows_are_still_joined_to_each_other() {
+    let orders = "order_id,customer_id,product_id\nO1,C1,P1\nO2,C1,P2\nO3,C2,P2\nO4,C2,P1\n";
+    let files = [
+        ("orders.csv", orders),
+        ("customers.csv", CUSTOMERS),
+        ("products.csv", "product_id,title\nP1,Nail\nP2,Screw\n"),
+        (
+            "shipments.csv",
+            "order_id,product_id,van\nO1,P1,A\nO2,P2,B\nO3,P2,C\nO4,P1,D\n",
+        ),
+    ];
+    let node = merged(&files, "--on customer_id");
+    assert_eq!(row(&node, "orders/O2"), "O2,C1,P2,Acme,Oslo,Screw,B");
+}
+
+#[test]
+fn a_file_that_is_named_after_an_id_is_looked_up_even_if_no_row_repeats_it() {
+    let files = [
+        ("orders.csv", "order_id,customer_id\nO1,C1\nO2,C2\nO3,C3\n"),
+        ("shipments.csv", "order_id,van\nO1,A\nO3,C\n"),
+        ("customers.csv", CUSTOMERS),
+    ];
+    let node = merged(&files, "--on order_id");
+    edit(&node, "orders.csv", "O1,C1", "O1,C2");
+    node.run("merge");
+    assert_eq!(row(&node, "O1"), "O1,C2,A,Bor,Rome");
+    assert_eq!(row(&node, "O2"), "O2,C2,,Bor,Rome");
 }

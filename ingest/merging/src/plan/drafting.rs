@@ -273,9 +273,11 @@ impl PlanDraft {
             true => possible_references(&tables),
             false => Vec::new(),
         };
+        let is_one_named_column = plan.plan.files.is_empty() && shared_key.len() == 1;
         references.retain(|it| {
             shared_key.is_empty()
-                || settings.look_ups_by_reference && it.is_beside(&shared_key, &tables)
+                || settings.look_ups_by_reference
+                    && it.is_beside(&shared_key, is_one_named_column, &tables)
         });
         plan.key_advice =
             (references.first().filter(|_| shared_key.is_empty())).map(PossibleReference::advice);
@@ -284,12 +286,11 @@ impl PlanDraft {
         must_share_a_key(&files, prefix, named_key)?;
         let look_ups = look_ups::find(&tables, &files, &names, &references, settings);
         for (number, names) in names.iter_mut().enumerate() {
-            if let Some(look_up) = look_ups.iter().find(|it| it.to == number) {
-                names.note_looked_up(look_up.label());
-                continue;
-            }
             for look_up in look_ups.iter().filter(|it| it.from == number) {
                 names.note_referring(look_up.is_beside_key);
+            }
+            if let Some(look_up) = look_ups.iter().find(|it| it.to == number) {
+                names.note_looked_up(look_up.label());
             }
         }
         look_ups::note_planned(&files, &look_ups, &mut names);

@@ -43,7 +43,8 @@ pub(super) struct PossibleReference<'a> {
     to: &'a str,
     /// Whether the column is named after the file that it refers to.
     is_named: bool,
-    repeats: bool,
+    /// Whether it is so named, and its file has other things: it repeats ids, or has its own.
+    is_plain: bool,
 }
 
 impl KeyNames {
@@ -61,23 +62,27 @@ impl KeyNames {
 }
 
 impl<'a> PossibleReference<'a> {
-    /// The referring column, if many rows of the first file plainly refer to one of the second.
+    /// The referring column, if the rows of the first file plainly refer to those of the second.
     pub(super) fn column_between(&self, [from, to]: [&NamedTable<'_>; 2]) -> Option<&'a str> {
-        let is_plain = self.is_named && self.repeats;
-        (is_plain && self.from == from.name && self.to == to.name).then_some(self.column)
+        (self.is_plain && self.from == from.name && self.to == to.name).then_some(self.column)
     }
 
     /// Whether this is a plain reference to a file that the `shared` key is not meant for. With
-    /// `--on id,customer_id`, the `id` of a product is no part of that key.
-    pub(super) fn is_beside(&self, shared: &[String], files: &[NamedTable<'_>]) -> bool {
+    /// `--on id,customer_id`, the `id` of a product is no part of that key. With `--on id` it is.
+    pub(super) fn is_beside(
+        &self,
+        shared: &[String],
+        is_one_named_column: bool,
+        files: &[NamedTable<'_>],
+    ) -> bool {
         let is_of_key = shared.iter().any(|it| is_same_name(it, self.column));
-        let lacks_key =
-            |it: &NamedTable<'_>| it.name == self.to && it.columns_among(shared).is_empty();
-        let has_foreign_key = |it: &NamedTable<'_>| it.foreign_key(files, shared).is_some();
-        self.is_named
-            && self.repeats
-            && !is_of_key
-            && files.iter().any(|it| lacks_key(it) || has_foreign_key(it))
+        let is_other_kind = |target: &NamedTable<'_>| match target.columns_among(shared)[..] {
+            [] => true,
+            [only] => is_same_name(only, "id") && !is_one_named_column,
+            _ => target.foreign_key(files, shared).is_some(),
+        };
+        let mut targets = files.iter().filter(|it| it.name == self.to);
+        self.is_plain && !is_of_key && targets.any(is_other_kind)
     }
 
     /// Says how to join the files by this column.
@@ -102,12 +107,15 @@ pub(super) fn possible_references<'a>(files: &'a [NamedTable<'a>]) -> Vec<Possib
                         .unique_values("id")
                         .is_some_and(|it| from.is_mostly_in(column, &it))
                 {
+                    let is_named = to.is_named_after(thing);
+                    let has_own_things =
+                        from.unique_values(column).is_none() || from.column("id").is_some();
                     found.push(PossibleReference {
                         column,
                         from: &from.name,
                         to: &to.name,
-                        is_named: to.is_named_after(thing),
-                        repeats: from.unique_values(column).is_none(),
+                        is_named,
+                        is_plain: is_named && has_own_things,
                     });
                 }
             }
@@ -129,10 +137,12 @@ pub(super) fn key_names(
     let all = Vec::from_iter(all.chain(shared.iter().cloned()));
     let repeated_key = (files.iter().zip(&foreign))
         .find_map(|(file, foreign)| foreign.filter(|it| file.unique_values(it).is_none()));
-    let repeated = || references.iter().filter(|it| it.is_named && it.repeats);
+    let plain = || references.iter().filter(|it| it.is_plain);
+    let referring = files.iter().zip(&foreign).filter(|(_, it)| it.is_some());
+    let referring = Vec::from_iter(referring.map(|(file, _)| file.name.as_str()));
     let names = files.iter().zip(&foreign).map(|(file, foreign)| {
-        let is_referring = foreign.is_some() || repeated().any(|it| it.from == file.name);
-        let referred_by = repeated().find(|it| it.to == file.name).map(|it| it.column);
+        let is_referring = foreign.is_some() || plain().any(|it| it.from == file.name);
+        let referred_by = plain().find(|it| it.to == file.name).map(|it| it.column);
         let role = match referred_by.or(repeated_key.filter(|_| !is_referring)) {
             Some(column) => Some(ReferenceRole::ReferredToBy(column.to_owned())),
             None => is_referring.then_some(ReferenceRole::Referring),
@@ -140,10 +150,13 @@ pub(super) fn key_names(
         let reference = references
             .iter()
             .find(|it| it.is_named && it.to == file.name);
+        // The `id` of an order's shipment is no customer's either.
+        let refers_to_referring =
+            plain().any(|it| it.from == file.name && referring.contains(&it.to));
         KeyNames {
             shared: match foreign {
                 Some(name) => vec![(*name).to_owned()],
-                None if referred_by.is_some() => Vec::new(),
+                None if referred_by.is_some() || refers_to_referring => Vec::new(),
                 None => all.clone(),
             },
             of_id: reference.map(|it| it.column.to_owned()),
@@ -239,7 +252,7 @@ impl NamedTable<'_> {
     }
 
     /// Whether the file's name is `thing` or its plural.
-    fn is_named_after(&self, thing: &str) -> bool {
+    pub(super) fn is_named_after(&self, thing: &str) -> bool {
         let name = letters(&self.name);
         matches!(name.strip_prefix(thing), Some("" | "s" | "es"))
             || thing

@@ -95,8 +95,15 @@ impl<'a> RowGroups<'a> {
             let looked_up = members.get(self.root(from)).into_iter().flatten();
             // A person may have joined a customer and a product to one order.
             let kind = self.kind_of(from);
-            let looked_up = looked_up.filter(|(it, _)| {
-                (kind.zip(self.kind_of(it))).is_none_or(|(one, other)| one == other)
+            // If she is joined to another order, that order's shipment is not hers.
+            let of_target = files.get(self.root(from));
+            let has_sibling = before
+                .as_ref()
+                .zip(of_target)
+                .is_some_and(|(a, b)| !a.is_disjoint(b));
+            let looked_up = looked_up.filter(|(it, _)| match kind.zip(self.kind_of(it)) {
+                Some((one, other)) => one == other,
+                None => !has_sibling || it == from,
             });
             for (subject, own) in looked_up.filter(|_| !(self.is_keyed(from) && self.is_keyed(to)))
             {

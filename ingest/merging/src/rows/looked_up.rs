@@ -270,9 +270,13 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
             let group = self.matched.groups.root(subject);
             let index = |period| self.indexes.get(&[group, period]).copied();
             let index = index(host.row.period()).or_else(|| index(""));
-            let mut files = &self.files_of(subject) - &host.files;
-            // A person may have joined a customer and a product to one order.
-            files.retain(|it| (kind(file).zip(kind(it))).is_none_or(|(one, other)| one == other));
+            let all = self.files_of(subject);
+            let mut files = &all - &host.files;
+            // A customer may be joined to another order, and so to its product and its shipment.
+            files.retain(|it| match kind(file).zip(kind(it)) {
+                Some((one, other)) => one == other,
+                None => it == file || all.is_disjoint(&host.files),
+            });
             if let Some(index) = index.filter(|_| files.contains(file)) {
                 host.files.extend(&files);
                 further.extend(self.rows.get(index).map(|row| (row, files.clone())));

@@ -29,8 +29,6 @@ pub(super) struct PlannedLookUps {
     pub(super) notes: Vec<String>,
     /// The part that each row has in the look-ups, by its subject, if it has any.
     roles: BTreeMap<String, FileRole>,
-    /// Whether the user has named the key, so that rows are joined by nothing else.
-    is_by_key: bool,
 }
 
 /// How the rows of one file name those of another. Files are given by their indexes in the plan.
@@ -68,6 +66,8 @@ struct FileRole {
     kind: Option<usize>,
     /// Whether its rows refer to those of another file.
     refers: bool,
+    /// Whether that is by a key that the user has named, so that rows are joined by nothing else.
+    is_by_key: bool,
 }
 
 /// The rows of a file that is looked up, by their ids. An id that several rows have names none.
@@ -104,12 +104,13 @@ impl PlannedLookUps {
             let predicates = &target.looked_up_by;
             let mut sides = vec![FileIds::of_looked_up(target, to)];
             let kind = files.iter().position(|it| it.looked_up_by == *predicates);
-            this.is_by_key |= target.is_keyed;
             for (place, (file, role)) in files.iter().zip(&mut roles).enumerate() {
                 if file.looked_up_by == *predicates {
                     role.kind = kind;
+                    role.is_by_key |= target.is_keyed;
                 } else if refers(file, target, settings) {
                     role.refers = true;
+                    role.is_by_key |= target.is_keyed;
                     sides.push(FileIds {
                         file,
                         place,
@@ -172,7 +173,7 @@ impl PlannedLookUps {
     /// files by a key.
     pub(super) fn overrules(&self, pair: &ProposedAlias) -> bool {
         let roles = self.roles.get(&pair.from).zip(self.roles.get(&pair.to));
-        roles.is_some_and(|(one, other)| self.is_by_key || one.kind != other.kind)
+        roles.is_some_and(|(one, other)| one.is_by_key && other.is_by_key || one.kind != other.kind)
     }
 }
 
