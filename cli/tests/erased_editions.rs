@@ -431,8 +431,8 @@ fn an_erased_claim_still_supersedes_its_parent() {
     ));
     let ann = node.json("query p://bob phone");
     let ann = ann["result"]["answers"][0]["winner"]["authors"][0].as_str();
-    let copy = copy_of(&node, &format!("--agent {}", ann.unwrap()));
-    assert_eq!(table(&copy), "bob,b");
+    let said = node.warns(&format!("record export --agent {}", ann.unwrap()));
+    assert!(said.contains("has 1 claim that left-out"), "{said}");
     erase_phone(&node, "ada");
     assert_eq!(table(&node), "bob,b");
 }
@@ -591,7 +591,7 @@ fn an_erased_epoch_supersedes_only_while_its_key_has_the_right() {
 }
 
 #[test]
-fn an_export_of_one_source_revives_no_value_that_its_author_has_replaced_or_ended() {
+fn an_export_of_one_source_has_the_ends_of_its_values_and_counts_the_replaced_ones() {
     let node = NodeFolder::start();
     node.run("identity add");
     let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
@@ -604,11 +604,10 @@ fn an_export_of_one_source_revives_no_value_that_its_author_has_replaced_or_ende
     node.run("record value end p://cy phone --period 2025-06-30");
     id("assert p://ed phone new --valid-from 2025-01-01");
     let said = node.warns(&format!("record export --source {first}"));
-    assert!(said.contains("replace 1 claim for some periods"), "{said}");
+    assert!(said.contains("has 3 claims that left-out"), "{said}");
     let copy = copy_of(&node, &format!("--source {first}"));
-    assert_eq!(table_with(&copy, "--valid-at now"), "di,old ed,old");
-    let past = table_with(&copy, "--valid-at 2024");
-    assert_eq!(past.matches("old").count(), 3, "{past}");
+    let has_cy = |time| table_with(&copy, &format!("--valid-at {time}")).contains("cy,");
+    assert_eq!(["2024", "now"].map(has_cy), [true, false]);
 }
 
 #[test]

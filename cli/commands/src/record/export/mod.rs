@@ -6,6 +6,7 @@
 mod lines;
 mod part;
 mod replaced;
+mod revived;
 mod selection;
 
 use api_types::export::ExportNotice;

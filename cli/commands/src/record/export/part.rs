@@ -4,7 +4,8 @@
 //! and the order of the lines must not change.
 
 use super::lines::{ExportLine, ExportLines, ExportWriter};
-use super::replaced::{ReplacedCells, ended};
+use super::replaced::ReplacedCells;
+use super::revived;
 use super::selection::PartSelection;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::{ERASURES_A_LINE, ExportNotice};
@@ -17,7 +18,7 @@ use signing::identities::{IdentityLookup, look_up};
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Seek as _, Write as _};
 use stemedb_client::NodeClient;
-use terminal::console::tell;
+use terminal::console::{tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::counted;
 
@@ -108,7 +109,6 @@ impl ExportPart {
 
         selection.add_context();
         let mut fetched = fetch(client, selection.missing())?;
-        let mut notes = ended(client, &selection)?;
         let mut replaced = ReplacedCells::default();
         let is_judge =
             |key: &str| AgentId::from_hex(key).is_some_and(|it| judges.contains(&KeyStart::of(it)));
@@ -118,8 +118,7 @@ impl ExportPart {
             if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
                 replaced.take(envelope, selection.has_line(number));
             } else if matches!(line, ExportLine::Notice(ExportNotice::End(_))) {
-                notes.extend(replaced.notes());
-                for notes in notes.chunks(ERASURES_A_LINE) {
+                for notes in replaced.notes().chunks(ERASURES_A_LINE) {
                     writer.write(ExportLine::Notice(ExportNotice::Erasures(notes.to_vec())))?;
                 }
             }
@@ -138,6 +137,13 @@ impl ExportPart {
             if is_kept {
                 writer.write(line)?;
             }
+        }
+        if let claims @ 1.. = revived::count(client, &selection)? {
+            warn(&format!(
+                "the export has {} that left-out claims may have replaced, and that count again in \
+                 a copy; an export by --prefix has all claims on its subjects",
+                counted(claims, "claim")
+            ));
         }
         if let joined @ 1.. = selection.joined_subjects() {
             tell(format_args!(

@@ -9,7 +9,7 @@ use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
 use model::record::{PredicateRule, SPARES_META_KEY, TableEdition};
-use model::{AgentId, RecordId, RecordKind};
+use model::{RecordId, RecordKind};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,12 +31,9 @@ pub(super) struct PartSelection<'a> {
     ids: BTreeSet<RecordId>,
     /// The records that selected ones cite, and that are not selected yet.
     cited: BTreeSet<String>,
-    /// The parents of the claims that are left out.
-    parents: BTreeSet<String>,
-    /// The selected claims of one source, by their subjects and predicates.
-    stated: BTreeMap<[String; 2], Vec<StatedClaim>>,
-    /// The questions that also have claims which cite another source, or none. An imported claim is
-    /// not among these, since its edition ends those that it has replaced.
+    /// The values of the selected claims by subject and predicate, if the filters part questions.
+    stated: BTreeMap<[String; 2], Vec<Value>>,
+    /// The questions on which a left-out claim may have replaced another, outside of an import.
     restated: BTreeSet<[String; 2]>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
     editions: BTreeSet<EditionId>,
@@ -48,13 +45,6 @@ pub(super) struct PartSelection<'a> {
     referenced: BTreeSet<String>,
     /// The subjects outside the prefix that have selected records.
     joined: BTreeSet<String>,
-}
-
-/// A claim that cites the selected source.
-pub(super) struct StatedClaim {
-    pub(super) id: RecordId,
-    pub(super) signer: AgentId,
-    value: Value,
 }
 
 /// The fields of a record that the selection looks at.
@@ -130,7 +120,6 @@ impl<'a> PartSelection<'a> {
             lines: BTreeSet::new(),
             ids: BTreeSet::new(),
             cited: BTreeSet::new(),
-            parents: BTreeSet::new(),
             stated: BTreeMap::new(),
             restated: BTreeSet::new(),
             editions: BTreeSet::new(),
@@ -153,25 +142,19 @@ impl<'a> PartSelection<'a> {
         let is_by_source = is_claim && self.part.source.is_some();
         let is_left_out = is_claim && !is_selected && !(is_by_source && record.may_be_end());
         if is_elsewhere || is_left_out {
-            if is_by_source && record.meta.get(EDITION_META_KEY).is_none() {
+            let is_by_hand = is_by_source && record.meta.get(EDITION_META_KEY).is_none();
+            if is_by_hand || record.parent_hash.is_some() {
                 self.restated.insert(record.question());
             }
-            self.parents.extend(record.parent_hash);
             return Ok(());
         }
         let parsed = parse_envelope(envelope, None);
         let parsed = parsed.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
         record.id = Some(id_of(&canonical_bytes(parsed.body())));
         record.line = line;
-        if is_selected && is_by_source {
-            let claims = self.stated.entry(record.question()).or_default();
-            let signer = record.authors.first().and_then(|it| AgentId::from_hex(it));
-            let value = record.object.clone();
-            claims.extend((record.id.zip(signer)).map(|(id, signer)| StatedClaim {
-                id,
-                signer,
-                value,
-            }));
+        if is_selected && (is_by_source || is_claim && self.part.agent.is_some()) {
+            let values = self.stated.entry(record.question()).or_default();
+            values.push(record.object.clone());
         }
         if is_selected {
             self.select(record);
@@ -203,15 +186,13 @@ impl<'a> PartSelection<'a> {
         self.cited.iter().filter(|id| !self.has_id(id))
     }
 
-    /// The selected claims that a left-out claim names as its parent.
-    pub(super) fn parents(&self) -> impl Iterator<Item = RecordId> {
-        let parents = self.parents.iter().filter_map(|id| RecordId::from_hex(id));
-        parents.filter(|id| self.ids.contains(id))
+    /// The questions on which a left-out claim may have replaced a selected one.
+    pub(super) fn restated(&self) -> impl Iterator<Item = &[String; 2]> {
+        (self.restated.iter()).filter(|it| self.stated.contains_key(*it))
     }
 
-    /// The questions on which a left-out claim may have replaced selected ones, each with those.
-    pub(super) fn restated(&self) -> impl Iterator<Item = (&[String; 2], &Vec<StatedClaim>)> {
-        (self.restated.iter()).filter_map(|it| self.stated.get_key_value(it))
+    pub(super) fn has_record(&self, id: &RecordId) -> bool {
+        self.ids.contains(id)
     }
 
     pub(super) fn has_line(&self, line: u64) -> bool {
@@ -295,7 +276,7 @@ impl<'a> PartSelection<'a> {
         match kind {
             RecordKind::Assertion => {
                 let mut stated = self.stated.get(&record.question()).into_iter().flatten();
-                stated.any(|it| it.value == record.object)
+                stated.any(|value| *value == record.object)
             }
             RecordKind::GoldStandard => false,
             RecordKind::Vote | RecordKind::Retraction | RecordKind::Embedding => {
