@@ -726,18 +726,18 @@ export class Memory {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
       for (const { id: target, subject, text } of page.claims) {
-        // A model that fails on a plain word too is itself at fault, so that error is thrown.
-        const recover = () => onceRestarted(() => embed("hello"));
-        const tryAgain = async (/** @type {any} */ error) => {
-          if (!error?.mayPass) throw error;
-          await recover();
-          return await embed(text);
-        };
-        const vector = await embed(text).catch(tryAgain).then(usable).catch(async (error) => {
-          await recover();
-          this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
-        });
-        if (!vector) continue;
+        const attempt = () =>
+          embed(text).then(usable).catch(async (cause) => {
+            // A model that fails on a plain word too is itself at fault, so that error is thrown.
+            await onceRestarted(() => embed("hello"));
+            return { cause };
+          });
+        let vector = await attempt();
+        if (!Array.isArray(vector) && vector.cause?.mayPass) vector = await attempt();
+        if (!Array.isArray(vector)) {
+          this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${vector.cause}`);
+          continue;
+        }
         const body = { kind: "embedding", model, subject, target, timestamp: Date.now(), vector };
         const line = JSON.stringify(await sign(body, this.#key));
         const result = await this.#nodes.request(address, line, headers);

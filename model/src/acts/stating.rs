@@ -326,7 +326,10 @@ fn replace(
     draft.effect = view.effect(before, &after);
     if act.kind == ActKind::Add && act.period == ActPeriod::Unnamed {
         // Clients report these as the list to which nothing had to be added.
-        draft.effect.kept = view.listed(&(&after & &view.list_at(act.now.into())));
+        let present = &after & &view.list_at(act.now.into());
+        if !present.is_empty() || draft.claims.iter().any(|it| !it.is_repeated) {
+            draft.effect.kept = view.listed(&present);
+        }
     }
     draft.effect.is_void = !is_inactive && !stated.is_subset(&after);
     draft.effect.is_new_question = act.kind == ActKind::Decide && view.question.claims.is_empty();

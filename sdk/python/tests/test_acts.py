@@ -37,6 +37,12 @@ def test_a_value_that_is_added_twice_holds(ann: Memory) -> None:
     assert ann.ask("set://twice", "has").values == ["tea"]
 
 
+def test_adding_a_value_that_its_author_has_deprecated_gives_a_receipt(ann: Memory) -> None:
+    ann.say("set://deprecated", "has", "tea")
+    ann.say("set://deprecated", "has", "tea", lifecycle="deprecated", period="since 2020")
+    assert ann.add("set://deprecated", "has", "tea").id
+
+
 def test_a_vector_finds_past_years_and_one_of_another_length_is_refused() -> None:
     with Memory("ann", embed=lambda _: [1, 0, 0]) as ann:
         ann.say("length://soup", "is", "hot", period="1950")
