@@ -47,14 +47,14 @@ struct WorkCosts {
 
 /// Costs measured with the default build and settings.
 const MEASURED: WorkCosts = WorkCosts {
-    write_us: 415.0,
-    copy_us: 65.0,
-    query_us: 320.0,
-    memory_base: 60.0 * MIB,
+    write_us: 465.0,
+    copy_us: 30.0,
+    query_us: 200.0,
+    memory_base: 65.0 * MIB,
     memory_record: 28.0,
-    memory_indexing: 385.0 * MIB,
+    memory_indexing: 380.0 * MIB,
     log_saving: 220.0,
-    index_record: 470.0,
+    index_record: 525.0,
     table_cell: 340.0,
     wire_copy: 150.0,
     wire_query: 900.0,
