@@ -197,7 +197,7 @@ fn files_that_look_up_the_same_rows_are_still_joined_to_each_other() {
 }
 
 #[test]
-fn a_file_that_is_named_after_an_id_is_looked_up_even_if_no_row_repeats_it() {
+fn beside_a_named_key_a_file_is_looked_up_even_if_no_row_repeats_its_ids() {
     let files = [
         ("orders.csv", "order_id,customer_id\nO1,C1\nO2,C2\nO3,C3\n"),
         ("shipments.csv", "order_id,van\nO1,A\nO3,C\n"),
@@ -208,4 +208,12 @@ fn a_file_that_is_named_after_an_id_is_looked_up_even_if_no_row_repeats_it() {
     node.run("merge");
     assert_eq!(row(&node, "O1"), "O1,C2,A,Bor,Rome");
     assert_eq!(row(&node, "O2"), "O2,C2,,Bor,Rome");
+}
+
+#[test]
+fn two_lists_of_the_same_things_dispute_their_cells_whatever_their_names() {
+    let shop = "code,customer_id,name,city\nX1,C1,Acme,Oslo\nX2,C2,Bor,Rome\nX3,C3,Cob,Quito\n";
+    let node = merged(&[("customers.csv", CUSTOMERS), ("shop.csv", shop)], "");
+    let done = node.json("merge");
+    assert_eq!(done["table"]["contested"]["city"], 1, "{done}");
 }

@@ -270,7 +270,7 @@ impl PlanDraft {
             table: tables.first_table(),
         }));
         let mut references = match settings.look_ups {
-            true => possible_references(&tables),
+            true => possible_references(&tables, !shared_key.is_empty()),
             false => Vec::new(),
         };
         let is_one_named_column = plan.plan.files.is_empty() && shared_key.len() == 1;

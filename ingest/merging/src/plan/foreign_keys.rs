@@ -96,7 +96,12 @@ impl<'a> PossibleReference<'a> {
 
 /// Lists the columns like `customer_id` whose values are mostly in another file's `id`. Those that
 /// are named after that file come first.
-pub(super) fn possible_references<'a>(files: &'a [NamedTable<'a>]) -> Vec<PossibleReference<'a>> {
+///
+/// Without a shared key, a file that repeats none of the ids may list the same things.
+pub(super) fn possible_references<'a>(
+    files: &'a [NamedTable<'a>],
+    has_shared_key: bool,
+) -> Vec<PossibleReference<'a>> {
     let mut found = Vec::new();
     for to in files.iter().filter(|it| it.column("id").is_some()) {
         for from in files {
@@ -108,8 +113,8 @@ pub(super) fn possible_references<'a>(files: &'a [NamedTable<'a>]) -> Vec<Possib
                         .is_some_and(|it| from.is_mostly_in(column, &it))
                 {
                     let is_named = to.is_named_after(thing);
-                    let has_own_things =
-                        from.unique_values(column).is_none() || from.column("id").is_some();
+                    let has_own_things = from.unique_values(column).is_none()
+                        || has_shared_key && from.column("id").is_some();
                     found.push(PossibleReference {
                         column,
                         from: &from.name,

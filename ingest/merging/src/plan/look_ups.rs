@@ -206,7 +206,7 @@ impl SurveyedTable<'_> {
     }
 
     /// Many rows repeat an id like `supplierID`, which the other file has once. If that file is
-    /// named after the id, it is enough that this file has another key.
+    /// named after the id, it is enough that this file has the shared key.
     fn by_equal_name(&self, to: &Self) -> Option<Vec<LinkedColumns>> {
         let columns = self.table.table.columns.iter();
         let columns = columns.filter(|it| to.key.is_empty() && !self.key.contains(&&***it));
@@ -218,15 +218,13 @@ impl SurveyedTable<'_> {
         let found = pairs.find(|[own, other]| {
             let thing = letters(own);
             let thing = thing.strip_suffix("id").unwrap_or(&thing);
-            let mut key = self.drafted.file.mapping.subject.columns().peekable();
-            let has_other_key = key.peek().is_some() && key.all(|it| it != *own);
             let is_named = to.table.is_named_after(thing) && !self.table.is_named_after(thing);
             let ids = match is_named && !are_many_repeats(to.table.values(other)) {
                 true => Some(to.table.values(other).collect()),
                 false => to.table.unique_values(other),
             };
             ids.is_some_and(|it| self.table.is_mostly_in(own, &it))
-                && (is_named && has_other_key || are_many_repeats(self.table.values(own)))
+                && (is_named && !self.key.is_empty() || are_many_repeats(self.table.values(own)))
         });
         Some(vec![LinkedColumns::named(found?)])
     }
