@@ -375,7 +375,7 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
     let plans = fake.plans.lock().unwrap();
     assert_eq!(
         (plans.len(), plans[0].as_of),
-        (6, Some(Stamp::end_of_ms(SCAN_TIME_MS)))
+        (8, Some(Stamp::end_of_ms(SCAN_TIME_MS)))
     );
     assert!(
         plans
