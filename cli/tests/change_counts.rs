@@ -211,3 +211,19 @@ fn a_count_is_the_same_while_an_owner_is_down() {
     assert_eq!(read(&count)["result"], expected);
     assert_eq!(read(&format!("{count}&only=claimed"))["result"], expected);
 }
+
+#[test]
+fn an_import_counts_its_changes_while_a_restarted_nodes_clock_is_ahead() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    until("the cluster is whole", || cluster.whole());
+    let path = |name: &str| cluster.folder().join(name).display().to_string();
+    let (file, keys) = (path("towns.csv"), path("keys"));
+    let words = ["import", &file, "--yes", "--json", "--key-dir", &keys];
+    for edition in 0..2 {
+        std::fs::write(&file, format!("id,size\na{edition},1\nb{edition},2\n")).unwrap();
+        let done: Value = cluster.done(0, &words).parse().unwrap();
+        assert_eq!(done["answers"]["new"], 2, "{done}");
+        cluster.kill(2);
+        cluster.run(2);
+    }
+}

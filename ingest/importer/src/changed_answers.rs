@@ -3,6 +3,7 @@
 use crate::edition::narrow_prefix;
 use api_types::answer::{ChangeCounts, CountedChanges};
 use common::text::{counted, grouped};
+use model::Stamp;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use stemedb_client::NodeClient;
@@ -38,9 +39,9 @@ pub struct ChangedAnswers {
 }
 
 /// Fetches the cluster's current time; `None` if that fails, as with a write-only access key.
-pub(super) fn cluster_time(client: &NodeClient) -> Option<String> {
+pub(super) fn cluster_time(client: &NodeClient) -> Option<Stamp> {
     let nothing = client.count_rows(&[("subject", "agent://".to_owned())]);
-    Some(nothing.ok()?.meta.as_of)
+    nothing.ok()?.meta.as_of.parse().ok()
 }
 
 impl ImportedSubjects {

@@ -51,8 +51,8 @@ use host::stop::StopRequest;
 pub use identity::IdentityChoice;
 use input::ImportInput;
 pub use merging::{MappedRow, MergeScope, RowSubjects, SourceImport, SourceTables, TableDraft};
-use model::Timestamp;
 use model::editions::ContentDigest;
+use model::{Stamp, Timestamp};
 pub use outcome::{ImportContext, ImportOutcome, ImportOutput, TablePreview};
 pub use places::is_address;
 use places::{ImportFile, ImportFiles};
@@ -426,7 +426,10 @@ impl ImportCommand {
         let in_database = signer.shares.name().filter(|_| !self.dry_run);
         // A claim that was left out still ends the one that it replaces.
         signer.subjects.reach_further |= summary.erased > 0;
+        // The time of a read may be that of a node whose clock is ahead, as after its restart.
+        let before_first = report.first_stamp.map(Stamp::previous);
         let since = cluster_began.filter(|_| has_ended);
+        let since = since.map(|it| before_first.map_or(it, |first| first.min(it)).to_string());
         run.output.ended(&ImportOutcome {
             command: self,
             client,

@@ -241,6 +241,8 @@ pub struct ImportReport {
     pub(super) converted: u64,
     /// The erased subjects whose records were left out.
     pub(super) erased_subjects: BTreeSet<String>,
+    /// The earliest time at which the cluster has accepted one of the new records.
+    pub(super) first_stamp: Option<Stamp>,
     /// Whether the record of a source was left out, because an operator has erased it.
     pub(super) lacks_source: bool,
     /// The first cells whose erased values were left out.

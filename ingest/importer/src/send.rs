@@ -20,6 +20,9 @@ use std::time::Duration;
 use stemedb_client::retry::{Attempt, RetryPolicy};
 use stemedb_client::{NodeClient, NodeReply, describe};
 
+/// The earliest stamp of a batch is among those of its first lines.
+const STAMPS_READ_MAX: usize = 16;
+
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 8,
     wait_min: Duration::from_millis(200),
@@ -352,6 +355,14 @@ impl BatchSender<'_> {
             .filter(|line| !line.is_empty())
             .map(|line| read_outcome(line, own_since_ms));
         self.count(|report| {
+            let first_lines = reply
+                .body
+                .split(|byte| *byte == b'\n')
+                .take(STAMPS_READ_MAX);
+            let is_new =
+                |line: &&[u8]| matches!(read_outcome(line, own_since_ms), LineOutcome::Created);
+            let stamps = first_lines.filter(is_new).filter_map(received_at);
+            report.first_stamp = stamps.chain(report.first_stamp).min();
             if self.client.writes_in_order() {
                 let receipts = reply.body.split(|byte| *byte == b'\n');
                 (receipts.filter_map(received_at)).for_each(|stamp| report.order.note(stamp));
