@@ -217,3 +217,13 @@ fn two_lists_of_the_same_things_dispute_their_cells_whatever_their_names() {
     let done = node.json("merge");
     assert_eq!(done["table"]["contested"]["city"], 1, "{done}");
 }
+
+#[test]
+fn a_shipment_goes_to_no_other_order_of_the_same_product() {
+    let orders =
+        "order_id,product_id,total\n1,47,10\n2,51,20\n3,60,30\n5,14,50\n7,37,70\n103,14,99\n";
+    let shipments = "order_id,product_id,van\n5,14,Ellen\n1,47,Al\n2,51,Bo\n3,60,Cy\n";
+    let node = merged(&[("shipments.csv", shipments), ("orders.csv", orders)], "");
+    let has_van = |id| row(&node, &format!("orders/{id}")).contains("Ellen");
+    assert_eq!([5, 103].map(has_van), [true, false]);
+}

@@ -147,6 +147,29 @@ impl<'a> RowGroups<'a> {
         hosts
     }
 
+    /// Keeps a row that has the id of one of its hosts, as a shipment has that of its order, from
+    /// the hosts with other ids.
+    pub(super) fn leave_to_owners(&self, hosts: &mut BTreeMap<String, Vec<String>>) {
+        let mut ids = BTreeMap::new();
+        for file in self.files.iter().filter(|_| !hosts.is_empty()) {
+            for thing in &file.things {
+                let id = (file.id_column.as_deref()).zip(thing.key.strip_prefix(&file.prefix));
+                ids.extend(id.map(|it| (&thing.subject, it)));
+            }
+        }
+        for (subject, all) in hosts {
+            let Some(own @ (column, _)) = ids.get(subject) else {
+                continue;
+            };
+            if all
+                .iter()
+                .any(|it| it != subject && ids.get(it) == Some(own))
+            {
+                all.retain(|it| ids.get(it).is_none_or(|id| id == own || id.0 != *column));
+            }
+        }
+    }
+
     /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them.
     /// Their row must have no periods, unless the `links` to it change over time. Its members with
     /// other hosts must have other columns, which `columns` gives their preferred names.

@@ -216,7 +216,10 @@ impl MatchedRows {
         let mut hosts = groups.hosts(&mut look_ups, settings.look_ups_by_reference);
         let mut links = planned.links;
         let references = match settings.look_ups_by_reference {
-            true => groups.take_references(&mut hosts, &terms.columns.same, &links),
+            true => {
+                groups.leave_to_owners(&mut hosts);
+                groups.take_references(&mut hosts, &terms.columns.same, &links)
+            }
             false => BTreeMap::new(),
         };
         links.retain(|_| settings.look_ups_by_reference);

@@ -4,7 +4,7 @@ use crate::plan::{MergeSettings, PlannedFile, RepeatedKeys};
 use crate::profile::cells::HeldCell;
 use crate::profile::{InputRow, RowContent, RowOmission};
 use dates::DateOrder;
-use intake::{Mapping, PeriodRule};
+use intake::{Mapping, PeriodRule, is_id};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Stands between a repeated key and the number that tells its rows apart.
@@ -27,6 +27,8 @@ pub(crate) struct SourceRows {
     pub(crate) key_predicates: BTreeSet<String>,
     /// The predicate of each of those columns that has one, in the order of the key.
     pub(crate) key_parts: Vec<Option<String>>,
+    /// The name of the key's column in lower case, if that is one id like `order_id`.
+    pub(crate) id_column: Option<String>,
     /// The order of day and month that the plan has.
     pub(crate) planned_order: Option<DateOrder>,
     /// The order that the file's keys last showed, or else its other dates.
@@ -123,6 +125,10 @@ impl SourceRows {
             predicates,
             key_predicates: BTreeSet::new(),
             key_parts: Vec::new(),
+            id_column: match Vec::from_iter(mapping.subject.columns())[..] {
+                [name] if is_id(name) && name.len() > "id".len() => Some(name.to_lowercase()),
+                _ => None,
+            },
             planned_order: mapping.date_order,
             date_order: None,
             day_note: None,
