@@ -494,12 +494,107 @@ fn an_erased_epoch_of_a_curator_still_supersedes_on_her_subjects_alone() {
 fn a_source_whose_record_is_erased_still_imports_and_prunes() {
     let node = NodeFolder::start();
     import(&node, "ada,a bob,b", "");
-    let answer = node.json("query p://ada phone");
-    let source = answer["result"]["answers"][0]["winner"]["source_hash"].as_str();
-    node.run(&format!("record erase {} --yes", source.unwrap()));
+    let source = source_of_phone(&node, "ada");
+    node.run(&format!("record erase {source} --yes"));
     let said = import(&node, "ada,c", "--prune");
     assert!(said.contains("erased the record of a source"), "{said}");
     assert_eq!(table(&node), "ada,c");
+}
+
+/// The id of the source record that the winner on a phone cites.
+fn source_of_phone(node: &NodeFolder, id: &str) -> String {
+    let answer = node.json(&format!("query p://{id} phone"));
+    let source = answer["result"]["answers"][0]["winner"]["source_hash"].as_str();
+    source.unwrap().to_owned()
+}
+
+#[test]
+fn an_erased_value_stays_out_under_a_new_key_of_its_sources_name() {
+    for steps in [
+        ["claim", "record erase SOURCE --yes"],
+        ["record erase SOURCE --yes", "claim"],
+        ["claim", "retract SOURCE --key Shop"],
+    ] {
+        let node = NodeFolder::start();
+        import(&node, "ada,secret bob,b", "");
+        let source = source_of_phone(&node, "bob");
+        for step in steps {
+            match step {
+                "claim" => erase_phone(&node, "ada"),
+                line => node.run(&line.replace("SOURCE", &source)),
+            };
+        }
+        std::fs::remove_dir_all(node.folder.path().join("keys")).unwrap();
+        let said = import(&node, "ada,secret bob,b", "");
+        assert!(said.contains("--allow-erased"), "{steps:?}: {said}");
+        assert_eq!(table(&node), "bob,b", "{steps:?}");
+        node.run(&IMPORT.replace("Shop", "Other"));
+        assert_eq!(table(&node), "ada,secret bob,b", "{steps:?}");
+    }
+}
+
+#[test]
+fn an_erased_source_still_caps_the_tier_of_its_claims() {
+    let node = NodeFolder::start();
+    for name in ["ann", "bob"] {
+        node.run(&format!("identity add --name {name} --out keys/{name}.key"));
+    }
+    let blog = node.json("record add source Blog --class anecdotal --key ann");
+    let blog = blog["id"].as_str().unwrap();
+    node.run("assert p://ada phone right --source-class expert --key bob");
+    node.run(&format!(
+        "assert p://ada phone wrong --source-class regulatory --source {blog} --key ann"
+    ));
+    node.run(&format!("record erase {blog} --yes"));
+    for node in [&node, &copy_of(&node, "")] {
+        assert_eq!(table(node), "ada,right");
+    }
+}
+
+#[test]
+fn retracting_an_epoch_says_that_it_changes_nothing() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    let id = |words: &str| node.json(words)["id"].as_str().unwrap().to_owned();
+    let old = id("record add epoch old");
+    let new = id(&format!("record add epoch new --supersedes {old}"));
+    let output = node.output(&format!("retract {new}"));
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(said.contains("an epoch is not retracted"), "{said}");
+}
+
+#[test]
+fn an_erased_import_is_refused_under_a_new_key_once_its_source_has_no_name() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret", "");
+    let source = source_of_phone(&node, "ada");
+    node.run("record erase --import staff-1 --yes");
+    node.run(&format!("record erase {source} --yes"));
+    std::fs::remove_dir_all(node.folder.path().join("keys")).unwrap();
+    for _ in 0..2 {
+        assert!(node.warns(IMPORT).contains("--allow-erased=import"));
+        assert!(!node.prints("record export").contains("secret"));
+    }
+    import(&node, "ada,a", "--allow-erased=import");
+    assert_eq!(table(&node), "ada,a");
+}
+
+#[test]
+fn an_export_of_one_source_counts_the_values_that_only_the_original_has_again() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b cy,c", "");
+    let first = source_of_phone(&node, "ada");
+    node.write("sources.toml", "[Shop]\nurl = 'https://shop.example'");
+    import(&node, "ada,x bob,y cy,z", "--sources sources.toml");
+    let second = source_of_phone(&node, "ada");
+    let export = format!("record export --source {first}");
+    assert!(!node.warns(&export).contains("will not count"));
+    node.run("retract p://ada phone x --key Shop");
+    assert_eq!(table(&node), "ada,a bob,y cy,z");
+    assert!(node.warns(&export).contains("will not count 1 claim"));
+    node.run(&format!("retract {second} --key Shop"));
+    assert_eq!(table(&node), "ada,a bob,b cy,c");
+    assert!(node.warns(&export).contains("will not count 3 claims"));
 }
 
 #[test]

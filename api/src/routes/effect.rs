@@ -479,6 +479,12 @@ fn of_retraction(
         let why = "a key link is not retracted: cancel it with `stemedb identity unlink`";
         return Some(WriteEffect::none(why));
     }
+    if matches!(target, RecordBody::Epoch(_)) {
+        return Some(WriteEffect::none(
+            "an epoch is not retracted: its claims still count, and the epochs that it supersedes \
+             stay superseded. Supersede it, or state their claims again in another epoch",
+        ));
+    }
     let is_ours =
         |body: &RecordBody| matches!(body, RecordBody::Retraction(it) if **it == *retraction);
     let (ours, others): (Vec<_>, Vec<_>) =

@@ -445,12 +445,16 @@ impl ImportRun<'_> {
         }
     }
 
-    /// Queues a batch for the sending threads.
+    /// Queues a batch for the sending threads. No later batch overtakes one with a source record,
+    /// since a node recognises erased values by the name of their source.
     fn hand_over(
         &mut self,
         queue: &SyncSender<Vec<SendItem>>,
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
+        if (batch.iter()).any(|it| matches!(it.payload, SendPayload::Source(_))) {
+            return self.deliver(self.sender, batch);
+        }
         self.pass_on_refused()?;
         // The receiver only goes away after a failure, which is reported instead of this error.
         queue.send(batch).or(Err(CommandFailure::Failed(

@@ -34,6 +34,8 @@ pub(crate) struct ImportShares {
     input: Option<ContentDigest>,
     began: Timestamp,
     has_begun: bool,
+    /// The erased files that a source with a new key must not repeat.
+    erased: ErasedFiles,
     shares: BTreeMap<AgentId, SourceShare>,
 }
 
@@ -80,6 +82,7 @@ impl ImportShares {
             input,
             began: now,
             has_begun: false,
+            erased: next.erased,
             shares: BTreeMap::new(),
         })
     }
@@ -96,7 +99,10 @@ impl ImportShares {
             ..
         } = match source.has_past && self.takes_editions {
             true => next_import(&self.client, &self.stem, Some(source.identity))?,
-            false => NextImport::default(),
+            false => NextImport {
+                erased: self.erased.clone(),
+                ..NextImport::default()
+            },
         };
         // Undone imports do not count, so a stolen key cannot use the numbers up.
         let standing = latest
@@ -115,7 +121,8 @@ impl ImportShares {
         }
         let mut share = SourceShare {
             key: Arc::clone(&source.key),
-            has_past: source.has_past,
+            // A file that may be refused must be read to its end before any claim is sent.
+            has_past: source.has_past || !erased.tables.is_empty(),
             tables,
             erased,
             latest_import: latest.as_ref().map(|it| it.id.clone()),

@@ -5,7 +5,7 @@ use super::{
 };
 use crate::editions::EditionId;
 use crate::lens::AuthorStanding;
-use crate::record::{CellKey, TableEdition};
+use crate::record::{CellKey, SourceClass, TableEdition};
 use crate::{AgentId, ErasedRecord, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -151,6 +151,12 @@ impl ErasureNotes {
         self.all.contains(&ErasureNote::author(id, key))
     }
 
+    /// The tier of the source `id`, if it is erased.
+    pub fn tier_of(&self, id: RecordId) -> Option<SourceClass> {
+        let mut classes = SourceClass::ALL.iter().copied();
+        classes.find(|it| self.all.contains(&ErasureNote::tier(id, *it)))
+    }
+
     /// Whether any note keeps claims from counting.
     pub fn has_effects(&self) -> bool {
         self.has_sources() || !self.evidence.is_empty()
@@ -160,6 +166,12 @@ impl ErasureNotes {
     pub fn of_source(&self, keys: &[AgentId]) -> SourceNotes {
         let own = (keys.iter()).filter_map(|key| self.sources.get(&KeyStart::of(*key)));
         SourceNotes::of(own.flat_map(|it| &it.dated))
+    }
+
+    /// Whether an import that `key` had signed is erased.
+    pub fn has_erased_import(&self, key: AgentId) -> bool {
+        let own = self.sources.get(&KeyStart::of(key));
+        own.is_some_and(|it| !it.erased.is_empty())
     }
 
     /// Whether any note concerns the editions or the claims of a source.
@@ -264,7 +276,8 @@ impl SourceNotes {
             ErasureNote::Hash(_)
             | ErasureNote::Rule(_)
             | ErasureNote::SupersededEpoch { .. }
-            | ErasureNote::Author { .. } => {}
+            | ErasureNote::Author { .. }
+            | ErasureNote::Tier { .. } => {}
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
             }

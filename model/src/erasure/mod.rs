@@ -12,7 +12,10 @@ mod note;
 mod rule;
 
 pub use known::{ErasureNotes, SourceNotes};
-pub use note::{ClaimPlace, ErasedFile, ErasureNote, KeyStart, table_note, value_note};
+pub use note::{
+    ClaimPlace, ErasedFile, ErasureNote, KeyStart, name_note, named_value_note, table_note,
+    value_note,
+};
 pub use rule::{CoveredRecord, ErasureRule, NameDigest, named_subjects};
 
 /// The format version from which nodes carry out rules, and editions list the cells that they

@@ -5,8 +5,9 @@
 
 use super::{ErasureRule, NameDigest, start_of};
 use crate::editions::{EditionId, EditionMark};
+use crate::identities::comparable_name;
 use crate::lens::ClaimValue;
-use crate::record::{CellKey, TableEdition, Validity};
+use crate::record::{CellKey, SourceClass, TableEdition, Validity};
 use crate::timeline::PERIOD_META_KEY;
 use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, hex};
 use std::fmt;
@@ -88,6 +89,13 @@ pub enum ErasureNote {
         /// The file, as its edition described it.
         file: ErasedFile,
     },
+    /// An erased source had this tier, which still caps that of the claims that cite it.
+    Tier {
+        /// The beginning of the id of the source.
+        record: [u8; 19],
+        /// The source's tier.
+        class: SourceClass,
+    },
 }
 
 /// The file of an erased import.
@@ -134,10 +142,26 @@ impl ClaimPlace {
 /// The hash by which a cluster remembers that the value of `claim` was erased in its cell, for the
 /// source that has the key `signer`.
 pub fn value_note(signer: AgentId, claim: &Assertion) -> RecordId {
+    hash_of_value(&signer.0, claim)
+}
+
+/// Like [`value_note`], for the source with this name, whichever key signs for it. `None` stands
+/// for all sources that have a [`name_note`].
+pub fn named_value_note(name: Option<&str>, claim: &Assertion) -> RecordId {
+    hash_of_value(&name.map_or([0; 32], |it| name_note(it).0), claim)
+}
+
+/// The hash by which a cluster remembers that a source record with this name was erased.
+pub fn name_note(name: &str) -> RecordId {
+    let name = comparable_name(name);
+    RecordId(blake3::derive_key("stemedb erased source", name.as_bytes()))
+}
+
+fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
     let period = claim.meta.get(PERIOD_META_KEY).unwrap_or_default();
     let value = ClaimValue::from(&claim.object).typed();
     let mut hasher = blake3::Hasher::new_derive_key("stemedb erased value");
-    hasher.update(&signer.0);
+    hasher.update(source);
     for text in [
         claim.subject.as_str(),
         claim.predicate.as_str(),
@@ -208,6 +232,12 @@ impl ErasureNote {
         Self::File { signer, file }
     }
 
+    /// The note that the source `record` had the tier `class`.
+    pub fn tier(record: RecordId, class: SourceClass) -> Self {
+        let record = start_of(&record.0);
+        Self::Tier { record, class }
+    }
+
     /// The key on whose rights the note's effect depends, if there is one.
     pub fn judge(self) -> Option<KeyStart> {
         match self {
@@ -220,7 +250,8 @@ impl ErasureNote {
             | Self::Undone { .. }
             | Self::StandIn { .. }
             | Self::Author { .. }
-            | Self::File { .. } => None,
+            | Self::File { .. }
+            | Self::Tier { .. } => None,
         }
     }
 
@@ -229,7 +260,11 @@ impl ErasureNote {
     /// erased at all times.
     pub fn since(self, tombstone: &ErasedRecord) -> Stamp {
         match self {
-            Self::Hash(_) | Self::Rule(_) | Self::Author { .. } | Self::File { .. } => Stamp::ZERO,
+            Self::Hash(_)
+            | Self::Rule(_)
+            | Self::Author { .. }
+            | Self::File { .. }
+            | Self::Tier { .. } => Stamp::ZERO,
             Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
@@ -254,9 +289,11 @@ impl ErasureNote {
             | Self::Undone { signer, .. }
             | Self::StandIn { signer, .. }
             | Self::File { signer, .. } => Some(signer),
-            Self::Hash(_) | Self::Rule(_) | Self::SupersededEpoch { .. } | Self::Author { .. } => {
-                None
-            }
+            Self::Hash(_)
+            | Self::Rule(_)
+            | Self::SupersededEpoch { .. }
+            | Self::Author { .. }
+            | Self::Tier { .. } => None,
         }
     }
 
@@ -351,6 +388,7 @@ impl ErasureNote {
             Self::EndedClaim { signer, record } => (8, [&signer.0[..], &record].concat()),
             Self::SupersededEpoch { record, key } => (9, [&record[..], &key.0].concat()),
             Self::Author { record, key } => (10, [&record[..], &key.0].concat()),
+            Self::Tier { record, class } => (12, [&record[..], &[class as u8]].concat()),
             Self::File { signer, file } => {
                 let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
                 (11, [&signer.0[..], &short(file.sequence), &names].concat())
@@ -416,6 +454,10 @@ impl ErasureNote {
                     table: u32::from_le_bytes(fields.take()?),
                     contents: fields.take()?,
                 },
+            },
+            12 => Self::Tier {
+                record: fields.take()?,
+                class: *SourceClass::ALL.get(usize::from(u8::from_le_bytes(fields.take()?)))?,
             },
             _ => return None,
         })
@@ -483,6 +525,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
         ErasureNote::stand_in(signer, id),
         ErasureNote::superseded_epoch(id, key),
         ErasureNote::author(id, key),
+        ErasureNote::tier(id, SourceClass::Anecdotal),
         ErasureNote::File {
             signer,
             file: ErasedFile {

@@ -468,8 +468,9 @@ impl<'a> ClaimContext<'a> {
             return Err(ContextError::Damaged(position.to_string()));
         }
         let withdrawn_by = withdrawn.records.first().map(StoredRecord::id);
-        // If the source's record is missing, only its retraction can be known.
+        // If the source's record is missing, only its retraction and a noted tier can be known.
         let class = signed.map(|signed| SourceClass::from(&signed.body.source_class));
+        let class = class.or_else(|| self.reader.erasure_notes(|notes| notes.tier_of(id)));
         let identity = signed.map_or(SourceIdentity(id.0), |signed| {
             SourceIdentity::of(&id, signed.body.url.as_str(), signed.body.title.as_str())
         });

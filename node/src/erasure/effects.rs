@@ -3,6 +3,7 @@
 //! Without this, the claims that it had replaced, pruned or undone would count again.
 
 use crate::erasure::Erasures;
+use crate::erasure::notes::name_of;
 use crate::erasure::records::not_ready;
 use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
@@ -15,7 +16,7 @@ use api_types::admin::RelatedClaims;
 use model::editions::{
     ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
 };
-use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
+use model::erasure::{ClaimPlace, ErasureNote, KeyStart, name_note, named_value_note, value_note};
 use model::identities::Identities;
 use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition};
@@ -59,7 +60,13 @@ impl Erasures {
             self.keep_undone(id).await?;
         } else if let RecordBody::Retraction(retraction) = body {
             self.keep_undone(retraction.target).await?;
-        } else if let RecordBody::Epoch(_) | RecordBody::Source(_) = body {
+        } else if let RecordBody::Source(source) = body {
+            self.note(ErasureNote::Hash(name_note(source.title.as_str())))
+                .await?;
+            self.note(ErasureNote::tier(id, source.source_class))
+                .await?;
+            self.keep_ended(id, record).await?;
+        } else if let RecordBody::Epoch(_) = body {
             self.keep_ended(id, record).await?;
         }
         Ok(RelatedClaims::default())
@@ -97,7 +104,8 @@ impl Erasures {
         let is_imported = claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some();
         let of_value = is_imported.then(|| value_note(signer(erasure.erased), claim));
         let for_older_nodes = erased_claim_note(claim).filter(|_| !self.has_rules());
-        for hash in of_value.into_iter().chain(for_older_nodes) {
+        let by_name = self.named_value_note(claim).await;
+        for hash in of_value.into_iter().chain(by_name).chain(for_older_nodes) {
             self.note(ErasureNote::Hash(hash)).await?;
         }
         for copy in erasure.copies() {
@@ -110,6 +118,16 @@ impl Erasures {
             same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
             are_unread: false,
         })
+    }
+
+    /// The note that keeps the value of `claim` out under a new key of the source that it cites.
+    async fn named_value_note(&self, claim: &Assertion) -> Option<RecordId> {
+        let cited = find_record(&self.gatherer, claim.source_hash?, None).await;
+        let name = cited
+            .as_ref()
+            .ok()
+            .and_then(|it| name_of(it.envelope.body()));
+        Some(named_value_note(name, claim))
     }
 
     /// Reads all claims on the question of `claim`, with the lens's verdict on each.

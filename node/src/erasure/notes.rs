@@ -5,12 +5,24 @@ use crate::erasure::Erasures;
 use crate::erasure::records::{OPERATOR_TIMEOUT, PROGRESS_EVERY};
 use ::cluster::control::RULES_SINCE;
 use api::database::{EraseError, SubmitError};
+use model::canonical::{canonical_bytes, id_of};
 use model::editions::erased_claim_note;
-use model::erasure::{ErasureNote, ErasureNotes, named_subjects, value_note};
+use model::erasure::{
+    ErasureNote, ErasureNotes, name_note, named_subjects, named_value_note, value_note,
+};
 use model::identities::Identities;
-use model::{AgentId, Assertion, Envelope, Home, RecordBody, Stamp, Timestamp};
-use std::collections::BTreeSet;
+use model::{AgentId, Assertion, Envelope, Home, RecordBody, RecordId, Stamp, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use storage::store::{IdLookup, ReadError, StoreReader};
+
+/// What identifies the sources of an import's claims.
+#[derive(Default)]
+struct ImportedSources {
+    identities: Identities,
+    /// The names of the source records that the claims cite.
+    names: BTreeMap<RecordId, String>,
+}
 
 impl Erasures {
     /// Whether every node carries out rules.
@@ -84,16 +96,33 @@ impl Erasures {
         if self.notes(|notes| notes.all().is_empty()) {
             return vec![None; envelopes.len()];
         }
+        let mut sources = match self.stored_sources(envelopes).await {
+            Ok(sources) => sources,
+            Err(EraseError::Submit(error)) => return vec![Some(error); envelopes.len()],
+            Err(EraseError::NotFound) => ImportedSources::default(),
+        };
+        for body in envelopes.iter().map(Envelope::body) {
+            if let Some(name) = name_of(body) {
+                (sources.names).insert(id_of(&canonical_bytes(body)), name.to_owned());
+            }
+        }
+        let refusal = |it: &Envelope| self.notes(|notes| refusal_of(it.body(), notes, &sources));
+        envelopes.iter().map(refusal).collect()
+    }
+
+    async fn stored_sources(&self, envelopes: &[Envelope]) -> Result<ImportedSources, EraseError> {
+        let cited = (envelopes.iter()).filter_map(|it| it.body().assertion()?.source_hash);
+        let cited = BTreeSet::from_iter(cited);
         let ruled = self.node.standing(Stamp::MAX);
         let caches = Arc::clone(&self.gatherer.caches);
-        let linked = self.read(move |reader| caches.identities.linked(reader, &ruled, Stamp::MAX));
-        let identities = match linked.await {
-            Ok(linked) => linked.map(|it| it.identities.clone()).unwrap_or_default(),
-            Err(EraseError::Submit(error)) => return vec![Some(error); envelopes.len()],
-            Err(EraseError::NotFound) => Identities::default(),
-        };
-        let refusal = |it: &Envelope| self.notes(|notes| refusal_of(it.body(), notes, &identities));
-        envelopes.iter().map(refusal).collect()
+        let sources = self.read(move |reader| {
+            let linked = caches.identities.linked(reader, &ruled, Stamp::MAX)?;
+            Ok(ImportedSources {
+                identities: linked.map(|it| it.identities.clone()).unwrap_or_default(),
+                names: stored_names(reader, cited)?,
+            })
+        });
+        sources.await
     }
 
     /// Issues a stamp of this node.
@@ -103,10 +132,33 @@ impl Erasures {
     }
 }
 
+/// The name of a source record.
+pub(super) fn name_of(body: &RecordBody) -> Option<&str> {
+    let RecordBody::Source(source) = body else {
+        return None;
+    };
+    Some(source.title.as_str())
+}
+
+fn stored_names(
+    reader: &StoreReader,
+    sources: BTreeSet<RecordId>,
+) -> Result<BTreeMap<RecordId, String>, ReadError> {
+    let mut names = BTreeMap::new();
+    for id in sources {
+        if let IdLookup::Found(record) = reader.get(&id)?
+            && let Some(source) = record.source()
+        {
+            names.insert(id, source.body.title.as_str().to_owned());
+        }
+    }
+    Ok(names)
+}
+
 fn refusal_of(
     body: &RecordBody,
     notes: &ErasureNotes,
-    identities: &Identities,
+    sources: &ImportedSources,
 ) -> Option<SubmitError> {
     if matches!(body, RecordBody::Retraction(_)) {
         return None;
@@ -114,13 +166,23 @@ fn refusal_of(
     if let Some(subject) = named_subjects(body).find(|it| notes.has_subject(it.as_str())) {
         return Some(SubmitError::ErasedSubject(subject));
     }
-    repeats_erased_value(body.assertion()?, notes, identities).then_some(SubmitError::Erased)
+    repeats_erased_value(body.assertion()?, notes, sources).then_some(SubmitError::Erased)
 }
 
-/// Whether the claim's value was erased in its cell, under any key that its source has had.
-fn repeats_erased_value(claim: &Assertion, notes: &ErasureNotes, identities: &Identities) -> bool {
+/// Whether the claim's value was erased in its cell, under its source's name or under any key that
+/// its source has had.
+fn repeats_erased_value(
+    claim: &Assertion,
+    notes: &ErasureNotes,
+    ImportedSources { identities, names }: &ImportedSources,
+) -> bool {
     let authors = claim.authors.as_slice().iter();
     let keys = authors.flat_map(|it| identities.keys(*it).chain(identities.former_keys(*it)));
     let mut hashes = (keys.map(|key| value_note(key, claim))).chain(erased_claim_note(claim));
+    let has_value = |name| notes.has_hash(named_value_note(name, claim));
+    let name = claim.source_hash.and_then(|id| names.get(&id));
     hashes.any(|hash| notes.has_hash(hash))
+        || name.is_some_and(|it| {
+            has_value(Some(it.as_str())) || (notes.has_hash(name_note(it)) && has_value(None))
+        })
 }

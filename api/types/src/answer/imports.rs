@@ -16,7 +16,8 @@ pub struct NextImport {
     pub latest: Option<LatestImport>,
     /// The latest standing edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
-    /// The files that may have the values of an erased import.
+    /// The files that may have the values of an erased import. For no source, or one without
+    /// tables, it also has the tables of the sources whose names were erased or withdrawn.
     #[serde(default, skip_serializing_if = "ErasedFiles::is_empty")]
     pub erased: ErasedFiles,
     /// Whether the source has more tables than `tables` may list.

@@ -49,6 +49,19 @@ impl NameView<'_> {
         Ok(withdrawn.records.is_empty())
     }
 
+    /// Whether any key of the identity of `key` has a source record in force.
+    pub(crate) fn has_name(self, key: AgentId) -> Result<bool, ReadError> {
+        for key in self.standing.identities.keys(key) {
+            let own = ReferenceAnchor::TITLED_SOURCES.by_agent(&key);
+            for source in self.sources(own, PostingsEnd::Newest, TITLED_MAX)?.records {
+                if self.counts(&source)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether an identity that is none of `authors` has this name too. A name with
     /// [`TITLED_MAX`] source records counts as shared, so that no answer has to read more.
     pub(crate) fn has_namesakes(self, title: &str, authors: &[AgentId]) -> Result<bool, ReadError> {

@@ -1,6 +1,7 @@
 //! Summarises the editions of a source by table, for its next import.
 
 use super::editions::EditionLookup;
+use super::source_names::NameView;
 use crate::curation::GlobalView;
 use crate::error::ContextError;
 use api_types::answer::{ErasedFiles, TableHead};
@@ -81,6 +82,32 @@ pub fn erased_files_of(
         }
     }
     Ok(files)
+}
+
+/// Like [`erased_files_of`], for a source without tables. It may be a new key of any source that
+/// has lost its name, so it takes on the erased tables of those among `importers`.
+pub fn erased_tables_of_nameless(
+    view: GlobalView<'_>,
+    importers: impl Iterator<Item = AgentId>,
+    visible: impl Fn(&BTreeSet<Subject>) -> bool,
+) -> Result<Vec<String>, ContextError> {
+    let names = NameView {
+        reader: view.reader,
+        standing: view.standing,
+        as_of: view.as_of,
+    };
+    let mut tables = Vec::new();
+    for key in importers {
+        let identity = view.standing.identities.identity(key);
+        if view
+            .reader
+            .erasure_notes(|notes| notes.has_erased_import(key))
+            && !names.has_name(key)?
+        {
+            tables.extend(erased_files_of(view, identity, &visible)?.tables);
+        }
+    }
+    Ok(tables)
 }
 
 /// The notes by which imports recognise the file of an `edition` by `signer` once it is erased.

@@ -3,10 +3,10 @@
 //!
 //! The signed bytes are exported unchanged, so `stemedb import` can load them into any cluster.
 
+mod differences;
 mod lines;
 mod part;
 mod replaced;
-mod revived;
 mod selection;
 
 use api_types::export::ExportNotice;

@@ -3,9 +3,9 @@
 //! The whole export is kept in a temporary file, since a source or a rule may precede its claims,
 //! and the order of the lines must not change.
 
+use super::differences::{count_ended, count_revived};
 use super::lines::{ExportLine, ExportLines, ExportWriter};
 use super::replaced::ReplacedCells;
-use super::revived;
 use super::selection::PartSelection;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::{ERASURES_A_LINE, ExportNotice};
@@ -116,7 +116,7 @@ impl ExportPart {
             let line = line?;
             // The other filters take all of a source's claims in a cell, or none.
             if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
-                replaced.take(envelope, selection.has_line(number));
+                replaced.take(number, envelope, &selection);
             } else if matches!(line, ExportLine::Notice(ExportNotice::End(_))) {
                 for notes in replaced.notes().chunks(ERASURES_A_LINE) {
                     writer.write(ExportLine::Notice(ExportNotice::Erasures(notes.to_vec())))?;
@@ -138,10 +138,17 @@ impl ExportPart {
                 writer.write(line)?;
             }
         }
-        if let claims @ 1.. = revived::count(client, &selection)? {
+        if let claims @ 1.. = count_revived(client, &selection)? {
             warn(&format!(
                 "the export has {} that left-out claims may have replaced, and that count again in \
                  a copy; an export by --prefix has all claims on its subjects",
+                counted(claims, "claim")
+            ));
+        }
+        if let claims @ 1.. = count_ended(client, &replaced)? {
+            warn(&format!(
+                "a copy will not count {} of the export, since it lacks the retracted or withdrawn \
+                 claims that had replaced them; an export by --agent or --prefix has those too",
                 counted(claims, "claim")
             ));
         }

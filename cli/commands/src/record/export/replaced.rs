@@ -3,41 +3,66 @@
 //! An edition of format version 5 lists those cells itself. For any other, the export gets the note
 //! that erasing the claim would leave, so that the replaced claim does not count in the copy.
 
+use super::selection::PartSelection;
 use api_types::json::parse_envelope;
-use model::RecordBody;
+use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
 use model::erasure::{ErasureNote, KeyStart};
 use model::record::{CellKey, TableEdition};
-use std::collections::BTreeSet;
+use model::{RecordBody, RecordId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The cells of the selected claims, and the claims that may have replaced them.
 #[derive(Default)]
 pub(super) struct ReplacedCells {
-    selected: BTreeSet<CellKey>,
+    /// The selected claims of each cell, with the editions that they name.
+    selected: BTreeMap<CellKey, Vec<(RecordId, Option<EditionId>)>>,
     /// The selected editions that do not list the cells which they replaced.
     unlisted: BTreeSet<EditionId>,
     /// The left-out claims that replaced others, each as its note.
     left_out: BTreeSet<ErasureNote>,
+    /// Those that may no longer count, since they or their sources have a retraction.
+    withdrawn: Vec<WithdrawnClaim>,
+}
+
+struct WithdrawnClaim {
+    question: [String; 2],
+    cell: CellKey,
+    edition: EditionId,
 }
 
 impl ReplacedCells {
-    /// Takes a record of the whole export.
-    pub(super) fn take(&mut self, envelope: &[u8], is_selected: bool) {
+    /// Takes the record in line `line` of the whole export.
+    pub(super) fn take(&mut self, line: u64, envelope: &[u8], selection: &PartSelection<'_>) {
         let Ok(envelope) = parse_envelope(envelope, None) else {
             return;
         };
-        match (envelope.body(), is_selected) {
-            (RecordBody::Assertion(claim), _) => {
+        let id = || id_of(&canonical_bytes(envelope.body()));
+        match (envelope.body(), selection.has_line(line)) {
+            (RecordBody::Assertion(claim), is_selected) => {
                 let cell = cell_of(ClaimArchive::of(claim).claim()).key();
-                let mark = EditionMark::of_claim(claim).filter(|it| it.role == ClaimRole::Replaces);
+                let mark = EditionMark::of_claim(claim);
                 if is_selected {
-                    self.selected.insert(cell);
-                } else if let (Some(mark), [signer]) = (mark, claim.authors.as_slice()) {
+                    let claims = self.selected.entry(cell).or_default();
+                    claims.push((id(), mark.map(|it| it.edition)));
+                } else if let Some(EditionMark { edition, role }) = mark
+                    && let [signer] = claim.authors.as_slice()
+                    && role == ClaimRole::Replaces
+                    && selection.has_edition(edition)
+                {
                     self.left_out.insert(ErasureNote::ReplacedCell {
                         signer: KeyStart::of(*signer),
-                        edition: mark.edition,
+                        edition,
                         cell,
                     });
+                    let mut grounds = claim.source_hash.into_iter().chain([id()]);
+                    if grounds.any(|it| selection.may_be_retracted(&it)) {
+                        self.withdrawn.push(WithdrawnClaim {
+                            question: [claim.subject.to_string(), claim.predicate.to_string()],
+                            cell,
+                            edition,
+                        });
+                    }
                 }
             }
             (body, true) => {
@@ -52,9 +77,23 @@ impl ReplacedCells {
     pub(super) fn notes(&self) -> Vec<String> {
         let is_needed = |note: &&ErasureNote| {
             matches!(**note, ErasureNote::ReplacedCell { edition, cell, .. }
-                if self.unlisted.contains(&edition) && self.selected.contains(&cell))
+                if self.unlisted.contains(&edition) && self.selected.contains_key(&cell))
         };
         let needed = self.left_out.iter().filter(is_needed);
         needed.map(ToString::to_string).collect()
+    }
+
+    /// The selected claims that stay ended in a copy, and may count again in the original, by their
+    /// questions.
+    pub(super) fn replaced_by_withdrawn(&self) -> BTreeMap<&[String; 2], BTreeSet<RecordId>> {
+        let mut replaced = BTreeMap::<_, BTreeSet<_>>::new();
+        for withdrawn in &self.withdrawn {
+            for (id, edition) in self.selected.get(&withdrawn.cell).into_iter().flatten() {
+                if *edition < Some(withdrawn.edition) {
+                    replaced.entry(&withdrawn.question).or_default().insert(*id);
+                }
+            }
+        }
+        replaced
     }
 }

@@ -35,6 +35,8 @@ pub(super) struct PartSelection<'a> {
     stated: BTreeMap<[String; 2], Vec<Value>>,
     /// The questions on which a left-out claim may have replaced another, outside of an import.
     restated: BTreeSet<[String; 2]>,
+    /// The targets of all retractions, whether or not they count.
+    retracted: BTreeSet<RecordId>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
     editions: BTreeSet<EditionId>,
     authors: BTreeSet<String>,
@@ -122,6 +124,7 @@ impl<'a> PartSelection<'a> {
             cited: BTreeSet::new(),
             stated: BTreeMap::new(),
             restated: BTreeSet::new(),
+            retracted: BTreeSet::new(),
             editions: BTreeSet::new(),
             authors: BTreeSet::new(),
             predicates: BTreeSet::new(),
@@ -136,6 +139,9 @@ impl<'a> PartSelection<'a> {
         const UNREADABLE: &str = "the node sent a record that cannot be read";
         let record = serde_json::from_slice::<ExportedRecord>(envelope);
         let mut record = record.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
+        if record.kind == RecordKind::Retraction.as_str() {
+            (self.retracted).extend(record.target.as_deref().and_then(RecordId::from_hex));
+        }
         let is_selected = self.passes_filters(&record);
         let is_elsewhere = record.subject.iter().any(|it| !self.covers(it));
         let is_claim = record.kind == RecordKind::Assertion.as_str();
@@ -193,6 +199,15 @@ impl<'a> PartSelection<'a> {
 
     pub(super) fn has_record(&self, id: &RecordId) -> bool {
         self.ids.contains(id)
+    }
+
+    /// Whether any retraction names the record `id`.
+    pub(super) fn may_be_retracted(&self, id: &RecordId) -> bool {
+        self.retracted.contains(id)
+    }
+
+    pub(super) fn has_edition(&self, id: EditionId) -> bool {
+        self.editions.contains(&id)
     }
 
     pub(super) fn has_line(&self, line: u64) -> bool {
