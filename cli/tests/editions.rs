@@ -205,6 +205,30 @@ fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
 }
 
 #[test]
+fn a_withdrawn_edition_prunes_nothing_and_its_import_says_that_it_does_not_count() {
+    for rows in ["Ash,2\n", "Ash,1\n"] {
+        let atlas = NodeFolder::start();
+        let sources = [("Old", "1970-01-11"), ("New", "1970-01-31")]
+            .map(|(title, date)| format!("[{title}]\nauthor = \"Atlas\"\ntimestamp = {date}\n"));
+        atlas.write("sources.toml", &sources.concat());
+        let import = |title: &str, rows: &str| {
+            atlas.write("towns.csv", &format!("Town,area\n{rows}"));
+            atlas.run(&format!(
+                "import towns.csv --subject t://{{Town}} --source {title} --sources sources.toml \
+                 --prune"
+            ))
+        };
+        import("Old", "Ash,1\nElm,5\n");
+        let before = atlas.prints("show table --prefix t://");
+        assert!(!import("New", rows).contains("withdrawn"));
+        let new = &winning_claim(&atlas, "t://Ash area")["source_hash"];
+        atlas.run(&format!("retract {} --key Atlas", new.as_str().unwrap()));
+        assert_eq!(atlas.prints("show table --prefix t://"), before, "{rows}");
+        assert!(import("New", "Ash,3\n").contains("the source New is withdrawn"));
+    }
+}
+
+#[test]
 fn confirmed_claims_rest_on_the_source_of_their_edition() {
     let atlas = NodeFolder::start();
     let editions = [("Old", "1970-01-11"), ("New", "1970-01-31")];

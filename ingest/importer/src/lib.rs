@@ -398,6 +398,13 @@ impl ImportCommand {
                 "an operator has erased the record of a source, so its claims come without it",
             );
         }
+        for title in result.iter().flat_map(|()| run.signer.withdrawn_titles()) {
+            progress.sink.warn(&format!(
+                "the source {} is withdrawn, so its claims do not count until that retraction is \
+                 retracted",
+                harmless(title)
+            ));
+        }
         let mut rulings = RulingChanges::default();
         let result = result.and_then(|()| {
             if !stop.is_asked() {

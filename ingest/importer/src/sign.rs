@@ -13,7 +13,7 @@ use super::shares::ImportShares;
 use super::sources::KnownSources;
 use super::temporary::no_temporary_file;
 use super::units::UnitConverter;
-use api_types::answer::IdentitySource;
+use api_types::answer::{IdentitySource, TraceShape};
 use common::failure::CommandFailure;
 use common::progress::SharedProgress;
 use model::editions::{ClaimRole, EditionMark};
@@ -29,6 +29,8 @@ use stemedb_client::NodeClient;
 
 /// Maximum unknown field names remembered for the summary.
 const UNREAD_MAX: usize = 20;
+/// Maximum number of source records of which an import asks whether they are withdrawn.
+const CHECKED_SOURCES_MAX: usize = 16;
 /// Placeholder timestamp of an undated claim until it is signed.
 const UNDATED: Timestamp = Timestamp::EPOCH;
 
@@ -245,6 +247,22 @@ impl LineSigner {
             .map(SendPayload::Source)
             .into_iter()
             .chain([claim]))
+    }
+
+    /// The titles of the cited source records that are withdrawn, among the first that may be old.
+    pub(super) fn withdrawn_titles(&self) -> impl Iterator<Item = &str> {
+        let has_past = |key: &AgentId| self.by_key.get(key).is_some_and(|it| it.has_past);
+        let cited = self.sources_met.iter();
+        let old = cited.filter(move |((key, ..), _)| has_past(key));
+        old.take(CHECKED_SOURCES_MAX)
+            .filter_map(|((_, title, _), id)| {
+                let reply = self
+                    .client
+                    .get(&format!("/v1/trace/{}", (*id)?), &[])
+                    .ok()?;
+                let retractions = reply.parsed::<TraceShape>().ok()?.retractions;
+                (retractions.iter().any(|it| it.counts)).then_some(title.as_str())
+            })
     }
 
     /// The database knows a source by the titles of its source records. If a key's claims cite none

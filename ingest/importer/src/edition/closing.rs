@@ -11,7 +11,7 @@ use model::record::{
     TableEdition,
 };
 use model::search::SubjectPart;
-use model::{AgentId, SubjectPrefix};
+use model::{AgentId, RecordId, SubjectPrefix};
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
@@ -82,8 +82,6 @@ impl ComparedFile {
             let Some(import) = share.import else {
                 continue;
             };
-            let dating = source.extent.dating();
-            let new_source = source.changes_source && matches!(dating, EditionDating::Dated(_));
             let signed = || {
                 let edition = TableEdition {
                     authors: sole_author(share.key.agent_id())?,
@@ -93,12 +91,8 @@ impl ComparedFile {
                     table: Brief::new(self.table.as_str())?,
                     follows: source.follows,
                     prefixes: reach.prefixes.clone(),
-                    dating,
-                    source_hash: source
-                        .extent
-                        .origin
-                        .filter(|_| new_source)
-                        .and_then(|it| it.source),
+                    dating: source.extent.dating(),
+                    source_hash: source.named_source(terms),
                     adopts_until: source.loose_until,
                     keeping: if keeps_scope {
                         KeptCells::Scope
@@ -174,6 +168,18 @@ impl ComparedFile {
 }
 
 impl ComparedSource {
+    /// The source record that the kept claims cite from now on. Its withdrawal takes the edition
+    /// out of force, so an edition that keeps no claim names it too, if it prunes.
+    fn named_source(&self, terms: ClosingTerms) -> Option<RecordId> {
+        let keeps = !self.unchanged.is_empty() || !self.returning.is_empty();
+        let only_prunes = !keeps && terms.prune.is_some() && !self.dropped.is_empty();
+        let is_named = match self.extent.dating() {
+            EditionDating::Dated(_) => self.changes_source || only_prunes,
+            EditionDating::Undated | EditionDating::PerClaim => false,
+        };
+        self.extent.origin.filter(|_| is_named)?.source
+    }
+
     /// Whether the edition dates or ends claims in cells where it signs none.
     fn affects_stored_cells(&self, terms: ClosingTerms) -> bool {
         let prunes = terms.prune.is_some() && !self.dropped.is_empty();
