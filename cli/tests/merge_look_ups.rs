@@ -227,3 +227,42 @@ fn a_shipment_goes_to_no_other_order_of_the_same_product() {
     let has_van = |id| row(&node, &format!("orders/{id}")).contains("Ellen");
     assert_eq!([5, 103].map(has_van), [true, false]);
 }
+
+#[test]
+fn an_order_whose_line_is_refused_keeps_its_shipment_and_its_customer() {
+    let shipments = "order_id,van\nO1,A\nO2,B\nO3,C\nO4,D\n";
+    let mut files = [
+        ("orders.csv", ORDERS),
+        ("shipments.csv", shipments),
+        ("customers.csv", CUSTOMERS),
+    ];
+    for _ in 0..2 {
+        for options in ["", "--on order_id"] {
+            let node = merged(&files, options);
+            let before = lines(&node);
+            edit(&node, "orders.csv", "O2,C1,20", "O2,C1,20,5");
+            assert_eq!(node.output("merge").status.code(), Some(3));
+            assert_eq!(lines(&node), before, "{files:?} {options}");
+        }
+        files.swap(0, 1);
+    }
+}
+
+#[test]
+fn the_crosswalk_gives_each_row_the_reason_of_its_own_join() {
+    let files = [
+        ("orders.csv", ORDERS),
+        ("shipments.csv", "order_id,van\nO1,A\nO3,C\n"),
+        ("customers.csv", CUSTOMERS),
+    ];
+    let node = merged(&files, "--on order_id");
+    let crosswalk = read(&node, "merged.crosswalk.csv");
+    for line in [
+        "orders.csv,1,merged://O1,1.00,the same key,",
+        "shipments.csv,1,merged://O1,1.00,the same key,",
+        "orders.csv,2,merged://O2,1.00,same: customer_id,",
+        "customers.csv,1,merged://O1,1.00,looked up: same: customer_id,",
+    ] {
+        assert!(crosswalk.contains(line), "{line}: {crosswalk}");
+    }
+}

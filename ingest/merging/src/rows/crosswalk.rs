@@ -50,6 +50,8 @@ struct RowReasons<'a> {
     ids: BTreeMap<&'a str, &'a str>,
     /// The number of things in each merged row, by the root of its group.
     sizes: BTreeMap<&'a str, usize>,
+    /// The same, without the things that the row only looks up.
+    own_sizes: BTreeMap<&'a str, usize>,
     joins: BTreeMap<&'a str, &'a ProposedAlias>,
     /// The look-ups, by their two subjects.
     look_ups: BTreeMap<[&'a str; 2], &'a ProposedAlias>,
@@ -167,8 +169,14 @@ impl<'a> RowReasons<'a> {
             BTreeMap::from_iter(targets.chain(joining))
         };
         let look_ups = matched.look_ups.iter().rev();
+        let mut own_sizes = BTreeMap::new();
+        for thing in matched.files.iter().flat_map(|it| &it.things) {
+            let is_own = thing.stored_under().contains(&thing.subject);
+            *own_sizes.entry(root(&thing.subject)).or_default() += usize::from(is_own);
+        }
         Self {
             matched,
+            own_sizes,
             ids: table.iter().map(|id| (root(id), id.as_str())).collect(),
             sizes: matched.row_sizes(),
             joins: by_subject(&matched.joins),
@@ -191,7 +199,8 @@ impl<'a> RowReasons<'a> {
         host: &str,
     ) -> (Option<f64>, String) {
         let subject = thing.subject.as_str();
-        let is_joined = self.sizes.get(self.matched.groups.root(host)) > Some(&1);
+        let group = self.matched.groups.root(host);
+        let is_joined = self.sizes.get(group) > Some(&1);
         let doubt = self.doubtful.get(subject).map(|pair| {
             let other = if pair.from == subject {
                 &pair.to
@@ -200,15 +209,25 @@ impl<'a> RowReasons<'a> {
             };
             format!("perhaps the same as {other} (score {:.2})", pair.score)
         });
+        // A row that is joined to another has that reason, whatever it looks up besides.
+        let is_member = host == subject && self.own_sizes.get(group) > Some(&1);
+        let is_planned = host != subject && !file.looked_up_by.is_empty();
         let looked_up = self.look_ups.get(&[subject, host]);
         let pair = looked_up
-            .or(self.joins.get(subject))
-            .or(self.looking_up.get(host));
+            .or(self.joins.get(subject).filter(|_| !is_planned))
+            .or(self
+                .looking_up
+                .get(host)
+                .filter(|_| !is_member && !is_planned));
         let (score, reason) = match pair {
             _ if !is_joined && file.lacks_key(thing) => return (None, "has no key".to_owned()),
             _ if !is_joined => return (None, doubt.unwrap_or_else(|| "no match".to_owned())),
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
             Some(pair) => (pair.score, pair.reason.clone()),
+            None if is_planned => (
+                1.0,
+                format!("looked up: same: {}", file.looked_up_by.join(", ")),
+            ),
             None if file.shares_subjects => (1.0, "the same key".to_owned()),
             None => (1.0, JOINED_BY_PERSON.to_owned()),
         };

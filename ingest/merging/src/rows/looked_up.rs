@@ -8,6 +8,7 @@
 
 use super::MatchedRows;
 use super::references::FileLink;
+use super::source::SourceRows;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -164,21 +165,46 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
         this
     }
 
-    /// Adds the rows that no file has now, but that stay since their file has a refused line.
+    /// Adds the rows that no file has now, but that stay since their file has a refused line. Such
+    /// a row may be joined to one of another file, and is then known by its columns.
     fn add_kept_rows(&mut self) {
         let files = self.matched.files.iter().enumerate();
         let mut files = Vec::from_iter(files.filter(|(_, it)| it.has_refused_rows()));
         files.sort_by_key(|(_, it)| Reverse(it.prefix.len()));
         for row in self.rows.iter().filter(|_| !files.is_empty()) {
             let group = self.matched.groups.root(row.subject());
-            let file = (files.iter()).find(|(_, it)| row.subject().starts_with(&it.prefix));
-            if let Some((place, file)) = file.filter(|_| !self.files.contains_key(group)) {
-                self.files.insert(group, FileSet::from([*place]));
-                let id = file.looked_up_by.iter().map(|it| self.text(row, it));
-                let id = id.collect::<Option<Vec<_>>>();
-                self.kept.extend(id.map(|id| ((*place, id), row.subject())));
+            let named = (files.iter()).find(|(_, it)| row.subject().starts_with(&it.prefix));
+            if let Some((place, file)) = named.filter(|_| !self.files.contains_key(group)) {
+                self.add_kept_row(row, *place, file);
+            }
+            for (place, file) in &files {
+                if self.has_column_only_of(row, file) {
+                    self.add_kept_row(row, *place, file);
+                }
             }
         }
+    }
+
+    fn add_kept_row(&mut self, row: &'t Row, place: usize, file: &SourceRows) {
+        let group = self.matched.groups.root(row.subject());
+        self.files.entry(group).or_default().insert(place);
+        let id = file.looked_up_by.iter().map(|it| self.text(row, it));
+        let id = id.collect::<Option<Vec<_>>>();
+        self.kept.extend(id.map(|id| ((place, id), row.subject())));
+    }
+
+    /// Whether `row` has a cell in a column of `file` that none of its known files has.
+    fn has_column_only_of(&self, row: &Row, file: &SourceRows) -> bool {
+        let MatchedRows { files, columns, .. } = self.matched;
+        let known = self.files_of(row.subject()).into_iter();
+        let known = known.filter_map(|it| files.get(it));
+        let known = BTreeSet::from_iter(
+            known
+                .flat_map(|it| &it.predicates)
+                .map(|it| columns.root(it)),
+        );
+        let mut own = (file.predicates.iter()).filter(|it| !known.contains(columns.root(it)));
+        !known.is_empty() && own.any(|it| self.text(row, it).is_some())
     }
 
     fn text(&self, row: &Row, predicate: &str) -> Option<String> {

@@ -231,7 +231,11 @@ impl MatchedRows {
                 .is_none_or(|all| all.iter().any(|host| host == it))
         };
         let existed = |it: &str| known.earlier.0.contains_key(it);
-        let (aliases, ids) = groups.aliases(&known.former_ids(&existed), is_stored);
+        let former = known.former_ids(&existed);
+        let (mut aliases, ids) = groups.aliases(&former, is_stored);
+        let mut kept = groups.kept_aliases(&former, &aliases);
+        kept.retain(|it| !known.refused.contains(it) && !known.refused.contains(&it.reversed()));
+        aliases.extend(kept);
         for thing in files.iter_mut().flat_map(|it| &mut it.things) {
             if thing.stored_under().iter().any(|it| hosts.contains_key(it)) {
                 let further = |it| {
