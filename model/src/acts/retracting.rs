@@ -40,7 +40,9 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
         must_lie_in(period, view, &counting)?;
     }
-    let holding = &before - &left_to_closed_periods(view, &ending, &before);
+    let hidden = left_to_closed_periods(view, &ending, &before);
+    let history = before_an_end(view, &(&hidden - &ending), &(&before - &ending));
+    let holding = &before - &(&hidden - &history);
     let replaced = &replaced_by(act.kind, view, &ending, &holding) - &holding;
     let targets = ActTargets {
         all: &(&(&targets | &replaced) | &dormant(act, view, &ending, period)),
@@ -58,7 +60,8 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let retracted = targets.retract(act, view, &mut draft)?;
     let repeated = &(&retracted & &view.repeated) - &before;
     draft.repeated_targets = view.each(&repeated).map(|(_, claim)| claim.id).collect();
-    draft.effect = view.effect(&before, &view.after(period, &[], &retracted));
+    let after = view.after(period, &[], &retracted);
+    draft.effect = view.effect(&(&before - &(&history & &after)), &after);
     Ok(draft)
 }
 
@@ -125,6 +128,14 @@ fn left_to_closed_periods(
         .all(|(at, it)| ending.contains(&at) && it.marks.spares.is_some());
     let older = view.those(&undated, |it| is_ending && Some(it.timestamp) < newest);
     &older - &view.decisions(&older)
+}
+
+/// Finds those of the `hidden` claims that count before the end of a value in `staying`. An end
+/// promises that the past stays, so they are not retracted, and hold again.
+fn before_an_end(view: &AgentView<'_>, hidden: &ClaimSet, staying: &ClaimSet) -> ClaimSet {
+    let ends = view.each(staying).filter_map(|(_, it)| Some(it.end?.at));
+    let past = ends.max().and_then(|at| Validity::new(None, Some(at)).ok());
+    past.map(|it| hidden & &view.before(it)).unwrap_or_default()
 }
 
 /// Finds the agent's replaced claims that would count again if retracting `ending` emptied its

@@ -36,6 +36,10 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; end @40; say b; forget b", "a,a,a,a,,,"),
         ("say a; end @40; say b; say c; forget c", "a,a,a,a,,,"),
         ("say old; say a b; end b @40; forget a", "b,b,b,b,,,"),
+        (
+            "say old; say a b; end a @40; say c; forget c",
+            "a b,a b,a b,a b,b,b,b",
+        ),
         ("say a; end @40; say b; remove b", "a,a,a,a,,,"),
         ("say old; say a; end @40; forget a", ",,,,,,"),
         ("say a; end @40; add b", "a,a,a,a,b,b,b"),
@@ -78,6 +82,16 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
             expected,
             "{lines}"
         );
+    }
+}
+
+#[test]
+fn forgetting_a_later_value_says_that_the_rest_of_an_ended_list_holds_again() {
+    for last in ["forget c", "remove c"] {
+        let mut scene = ActScene::marked("say a b; end a @40; say c");
+        let effect = scene.run(act(last)).unwrap();
+        let counts = [effect.ended, effect.restored].map(|it| it.count);
+        assert_eq!((counts, scene.said(1, 30)), ([1, 1], "a b".to_owned()));
     }
 }
 
