@@ -442,13 +442,17 @@ test("a tail finds the subjects that end in its whole segments", async (context)
 /** Starts an embeddings service, which responds with `service.status`, or hangs if that is 0. */
 async function startService(context, refusals = []) {
   const service = { status: 200, texts: [] };
+  let downUntil = 0;
   const server = createServer(async (request, response) => {
     const { input: [text] } = JSON.parse((await request.toArray()).join(""));
     service.texts.push(text);
     if (!service.status) return;
-    const refusal = refusals.find(({ longer_than = 0, times = Infinity }) =>
-      text.length > longer_than && service.texts.length <= times
+    if (performance.now() < downUntil) return request.socket.destroy();
+    const refusal = refusals.find(({ longer_than = 0, times }) =>
+      text.length > longer_than && times !== 0
     );
+    if (refusal?.times) refusal.times -= 1;
+    downUntil = performance.now() + (refusal?.down_ms ?? 0);
     if (refusal?.status === 1) return request.socket.destroy();
     response.statusCode = refusal?.status ?? service.status;
     if (refusal?.retry_after) response.setHeader("retry-after", refusal.retry_after);
@@ -459,14 +463,34 @@ async function startService(context, refusals = []) {
   return Object.assign(service, { url: `http://127.0.0.1:${server.address().port}` });
 }
 
+function embeddingCases() {
+  return JSON.parse(readFileSync(new URL("../embedding_cases.json", import.meta.url)));
+}
+
 test("a service is asked as by every client", async (context) => {
-  const cases = JSON.parse(readFileSync(new URL("../embedding_cases.json", import.meta.url)));
+  const cases = embeddingCases().filter(({ job }) => !job);
   await Promise.all(cases.map(async ({ name, refusals, length, ...expected }) => {
     const [{ url, texts }, began] = [await startService(context, refusals), performance.now()];
     const embedded = await embeddingService(url, "toy").embed("a".repeat(length))
       .then(() => texts.at(-1).length, () => null);
     assert.deepEqual([embedded, texts.length], [expected.embedded, expected.requests], name);
     assert.ok(performance.now() - began >= expected.paused_ms - 5, name);
+  }));
+});
+
+test("a job treats a service as that of every client does", async (context) => {
+  const { url, bob, indexed } = await startNode(context);
+  const cases = embeddingCases().filter(({ job }) => job);
+  for (const [at, { length }] of cases.entries()) {
+    await bob.say(`job://${at}/text`, "is", "a".repeat(length));
+  }
+  await indexed();
+  await Promise.all(cases.map(async ({ name, refusals, job }, at) => {
+    const service = embeddingService((await startService(context, refusals)).url, "toy");
+    const memory = new Memory(url, await AgentKey.create(), { ...service, onWarning: () => {} });
+    const seen = await memory.embedMissing(`job://${at}/`)
+      .then((added) => added ? "embeds the text" : "skips the text", () => "fails");
+    assert.equal(seen, job, name);
   }));
 });
 

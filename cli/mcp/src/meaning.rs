@@ -8,10 +8,12 @@ use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
 use model::claim_text::embedded_text;
 use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearch};
+use stemedb_client::{
+    ClientError, EmbeddedClaims, EmbeddingError, EmbeddingService, MeaningSearch,
+};
 use terminal::embedding_flags::lacking_note;
 use terminal::failure::CommandFailure;
 
@@ -21,8 +23,8 @@ const SLOW_FAILURE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of refused claims that a server remembers, and does not try again.
-const REFUSED_MAX: usize = 10_000;
+/// Maximum number of claims on which a server remembers that the service has failed.
+const FAILED_MAX: usize = 10_000;
 
 /// The embeddings service of an MCP server.
 pub(super) struct AgentEmbedder {
@@ -31,8 +33,17 @@ pub(super) struct AgentEmbedder {
     pause: Mutex<ServicePause>,
     /// Keeps each search from paying for vectors that cannot be stored.
     storing_pause: Mutex<ServicePause>,
-    /// The ids of the claims whose texts the service has refused.
-    refused: Mutex<BTreeSet<String>>,
+    /// How the service has failed on the texts of claims, by their ids.
+    failed: Mutex<BTreeMap<String, TextFailure>>,
+}
+
+/// A search cannot wait for a service to restart. So later searches find the text that crashes it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TextFailure {
+    /// The service crashed or hung on a request with this text, which is sent alone from then on.
+    Suspect,
+    /// The service has refused the text, or failed on it again. It is not sent any more.
+    Refused,
 }
 
 /// Keeps a service that hangs from slowing down every call. A quick failure causes no pause.
@@ -49,7 +60,7 @@ impl AgentEmbedder {
             clock,
             pause: Mutex::default(),
             storing_pause: Mutex::default(),
-            refused: Mutex::default(),
+            failed: Mutex::default(),
         }
     }
 
@@ -146,11 +157,14 @@ impl AgentEmbedder {
                 page => page?,
             };
             let mut claims = page.claims;
-            let is_refused = |it: &mut UnembeddedClaim| host::lock(&self.refused).contains(&it.id);
-            *skipped += claims.extract_if(.., is_refused).count();
+            let failure = |it: &UnembeddedClaim| host::lock(&self.failed).get(&it.id).copied();
+            let refused = claims.extract_if(.., |it| failure(it) == Some(TextFailure::Refused));
+            *skipped += refused.count();
+            claims.sort_by_key(|it| failure(it).is_some());
             while !claims.is_empty() {
                 let began = self.clock.monotonic();
-                let batch = Vec::from_iter(claims.drain(..count.min(claims.len())));
+                let unsuspected = claims.partition_point(|it| failure(it).is_none());
+                let batch = Vec::from_iter(claims.drain(..count.min(unsuspected).max(1)));
                 *skipped += self.fill(call, dimensions, &batch)?;
                 let now = self.clock.monotonic();
                 let per_text = now.saturating_sub(began).as_micros() / batch.len() as u128;
@@ -182,13 +196,32 @@ impl AgentEmbedder {
         let key = &call.memory.key.secret;
         let done = (call.client).embed_claims(&self.service, dimensions, claims, key, call.now());
         let done = done.inspect_err(|error| host::lock(&self.storing_pause).begin(error, began))?;
-        let mut refused = host::lock(&self.refused);
-        let room = REFUSED_MAX.saturating_sub(refused.len());
-        refused.extend(done.skipped.iter().take(room).map(|(it, _)| it.id.clone()));
-        drop(refused);
+        self.note_failed_texts(&done);
         match done.failure {
+            // Only a hang would slow the next search down: a suspect text comes last, and alone.
+            Some(error)
+                if !done.suspects.is_empty() && !matches!(error, EmbeddingError::TimedOut(_)) =>
+            {
+                Err(error.into())
+            }
             Some(error) => Err(self.noted(error, began)),
             None => Ok(done.skipped.len()),
+        }
+    }
+
+    fn note_failed_texts(&self, done: &EmbeddedClaims<'_>) {
+        let mut failed = host::lock(&self.failed);
+        let refused = done
+            .skipped
+            .iter()
+            .map(|(it, _)| (it, TextFailure::Refused));
+        let suspects = done.suspects.iter().map(|it| (it, TextFailure::Suspect));
+        for (claim, failure) in refused.chain(suspects) {
+            if let Some(earlier) = failed.get_mut(&claim.id) {
+                *earlier = TextFailure::Refused;
+            } else if failed.len() < FAILED_MAX {
+                failed.insert(claim.id.clone(), failure);
+            }
         }
     }
 

@@ -5,13 +5,14 @@ use crate::support::cluster::until;
 use axum::http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tokio::runtime::Runtime;
 
 /// The words that each dimension of the mock's vectors stands for.
 const TOPICS: [[&str; 2]; 3] = [["beagle", "dog"], ["Volvo", "car"], ["cello", "music"]];
 
-/// Starts a service that refuses requests with a key, and returns the flags that name it.
+/// Starts a service that refuses requests with a key, and returns the flags that name it. The word
+/// `poison` takes it down.
 fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
     let embed = move |headers: HeaderMap, body: String| {
         let vector = |text: &Value| {
@@ -24,8 +25,10 @@ fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
         };
         let asked: Value = body.parse().unwrap();
         let data = Vec::from_iter(asked["input"].as_array().unwrap().iter().map(vector));
+        is_down.fetch_or(body.contains("poison"), Ordering::Relaxed);
         let fails = is_down.load(Ordering::Relaxed) || headers.contains_key("authorization");
         std::future::ready(match fails {
+            true if body.contains("poison") => (StatusCode::BAD_GATEWAY, "crashed".to_owned()),
             true => (StatusCode::SERVICE_UNAVAILABLE, "down".to_owned()),
             false => (StatusCode::OK, json!({"data": data}).to_string()),
         })
@@ -82,6 +85,33 @@ fn facts_are_found_by_meaning_even_if_they_were_stored_without_a_vector() {
         node.run(&format!("record embed {flags}"))
             .contains("No claim lacks")
     );
+}
+
+#[test]
+fn a_text_that_takes_the_service_down_costs_no_other_claim_its_vector() {
+    let runtime = Runtime::new().unwrap();
+    let is_down = Arc::new(AtomicBool::new(false));
+    let flags = serve(&runtime, Arc::clone(&is_down));
+    let node = MemoryNode::start();
+    let bob = node.agent("bob");
+    for (at, value) in ["beagle", "tea", "poison", "go", "chess"]
+        .iter()
+        .enumerate()
+    {
+        remember(&bob, &format!("a://{at}"), value);
+    }
+    awaited("chess", || node.run("search chess"));
+    let ann = node.agent(&format!("ann {flags}"));
+    let crashes = AtomicUsize::new(0);
+    let search = || {
+        let said = ann.call(&[], "search", &json!({"words": "dog"}));
+        let has_crashed = is_down.swap(false, Ordering::Relaxed);
+        crashes.fetch_add(has_crashed.into(), Ordering::Relaxed);
+        said
+    };
+    awaited("refuses 1 of the claims", search);
+    awaited("beagle", search);
+    assert_eq!(crashes.into_inner(), 2);
 }
 
 #[test]

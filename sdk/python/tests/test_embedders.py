@@ -88,12 +88,20 @@ def test_a_service_is_asked_as_by_every_client(case: Any, monkeypatch: pytest.Mo
         "stemedb.embedders.time", SimpleNamespace(sleep=pauses.append, monotonic=int)
     )
 
+    refusals = [{"times": 99, **it} for it in case["refusals"]]
+    down_until = 0.0
+
     def respond(request: httpx.Request) -> httpx.Response:
+        nonlocal down_until
         assert request.url.path == "/v1/embeddings"
         assert request.headers["authorization"] == "Bearer key"
+        if sum(pauses) < down_until:
+            raise httpx.ConnectError("the service is down")
         length = len(json.loads(request.content)["input"][0])
-        for it in case["refusals"]:
-            if length > it.get("longer_than", 0) and len(pauses) <= it.get("times", 99):
+        for it in refusals:
+            if length > it.get("longer_than", 0) and it["times"]:
+                it["times"] -= 1
+                down_until = sum(pauses) + it.get("down_ms", 0) / 1000
                 if it["status"] == 1:
                     raise httpx.RemoteProtocolError("the service has closed the connection")
                 headers = {"retry-after": it["retry_after"]} if "retry_after" in it else {}
@@ -102,12 +110,23 @@ def test_a_service_is_asked_as_by_every_client(case: Any, monkeypatch: pytest.Mo
 
     transport = httpx.MockTransport(respond)
     service = EmbeddingService("http://localhost", "toy", api_key="key", transport=transport)
+    if "job" in case:
+        assert outcome_of_job(service, "a" * case["length"]) == case["job"]
+        return
     try:
         (embedded,) = service("a" * case["length"])
     except EmbeddingError:
         embedded = 0
     assert embedded == (case["embedded"] or 0)
     assert (len(pauses), sum(pauses) * 1000) == (case["requests"], case["paused_ms"])
+
+
+def outcome_of_job(service: EmbeddingService, text: str) -> str:
+    try:
+        (vector,) = service.embed_each([text])
+    except EmbeddingError:
+        return "fails"
+    return "skips the text" if isinstance(vector, EmbeddingError) else "embeds the text"
 
 
 def test_the_vectors_before_a_failure_are_stored(ann: Memory) -> None:

@@ -123,14 +123,6 @@ impl EmbeddingService {
         }
     }
 
-    /// Waits at least for a moment if the service crashes on a text.
-    pub(crate) fn recovering(&self) -> Self {
-        Self {
-            recovery: self.recovery.max(PATIENCE_OF_CALLS),
-            ..self.clone()
-        }
-    }
-
     /// The name under which the service's vectors are stored.
     pub fn model(&self) -> &ModelName {
         &self.model
@@ -172,10 +164,11 @@ impl EmbeddingService {
 
     /// Embeds as many of the texts as it can, and keeps their vectors if the service then fails.
     pub fn embed_each(&self, texts: &[&str]) -> EmbeddedTexts<EmbeddingError> {
-        let EmbeddedTexts { vectors, failure } = self.caller().embed_each(texts);
+        let done = self.caller().embed_each(texts);
         EmbeddedTexts {
-            vectors: vectors.into_iter().map(|it| Ok(it?)).collect(),
-            failure: failure.map(Into::into),
+            vectors: done.vectors.into_iter().map(|it| Ok(it?)).collect(),
+            failure: done.failure.map(Into::into),
+            suspects: done.suspects,
         }
     }
 

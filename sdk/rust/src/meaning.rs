@@ -28,6 +28,8 @@ pub struct EmbeddedClaims<'a> {
     pub skipped: Vec<(&'a UnembeddedClaim, EmbeddingError)>,
     /// The failure of the service that left the other claims without a vector.
     pub failure: Option<EmbeddingError>,
+    /// The claims of which one may have made the service crash or hang.
+    pub suspects: Vec<&'a UnembeddedClaim>,
 }
 
 impl NodeClient {
@@ -46,7 +48,8 @@ impl NodeClient {
         now: Timestamp,
     ) -> Result<EmbeddedClaims<'a>, ClientError> {
         let texts = Vec::from_iter(claims.iter().map(|it| it.text.as_str()));
-        let done = service.recovering().embed_each(&texts);
+        let done = service.embed_each(&texts);
+        let suspects = claims.iter().skip(done.vectors.len()).take(done.suspects);
         let (mut vectors, mut skipped) = (Vec::new(), Vec::new());
         for (claim, vector) in claims.iter().zip(done.vectors) {
             match vector {
@@ -66,6 +69,7 @@ impl NodeClient {
             added,
             skipped,
             failure: done.failure,
+            suspects: suspects.collect(),
         })
     }
 

@@ -86,6 +86,8 @@ pub struct EmbeddedTexts<Failure> {
     pub vectors: Vec<Result<Vector, Failure>>,
     /// The failure at which the work stopped. The vectors before it are good.
     pub failure: Option<Failure>,
+    /// The number of texts after `vectors` of which one may have made the service crash or hang.
+    pub suspects: usize,
 }
 
 /// Asks a service for the vectors of a model.
@@ -99,7 +101,8 @@ pub struct ServiceCaller<'a, Link> {
     pub timeout: Duration,
     /// The longest total pause within one request.
     pub patience: Duration,
-    /// How long a service may need to recover from a text that it has failed on.
+    /// How long a service may need to recover from a text that it has failed on. With zero, the
+    /// work stops unless the service answers again at once.
     pub recovery: Duration,
 }
 
@@ -121,22 +124,24 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
     /// Embeds the beginning of each text. A refused text costs no other its vector.
     pub fn embed_each(&self, texts: &[&str]) -> EmbeddedTexts<Failure<Link>> {
         let texts = Vec::from_iter(texts.iter().map(|it| beginning(it)));
-        let mut vectors = Vec::new();
+        let mut done = EmbeddedTexts {
+            vectors: Vec::new(),
+            failure: None,
+            suspects: 0,
+        };
         let mut batches = texts.chunks(BATCH_TEXTS_MAX);
-        let done = batches.try_for_each(|it| self.embed_batch(it, &mut vectors));
-        EmbeddedTexts {
-            vectors,
-            failure: done.err(),
-        }
+        let outcome = batches.try_for_each(|it| self.embed_batch(it, &mut done));
+        done.failure = outcome.err();
+        done
     }
 
     /// Halves a refused batch until the refused texts are found.
     fn embed_batch(
         &self,
         texts: &[&str],
-        vectors: &mut Vec<Result<Vector, Failure<Link>>>,
+        done: &mut EmbeddedTexts<Failure<Link>>,
     ) -> Result<(), Failure<Link>> {
-        let attempt = || {
+        let mut attempt = || {
             let outcome = match texts {
                 [text] => self.shortened_to_fit(text).map(|it| vec![Ok(it)]),
                 _ => self.request(texts),
@@ -144,7 +149,7 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             if matches!(outcome, Err(FailedRequest(_, RefusalCause::Error)))
                 && texts != [PLAIN_TEXT]
             {
-                self.await_recovery()?;
+                (self.await_recovery()).inspect_err(|_| done.suspects = texts.len())?;
             }
             Ok(outcome)
         };
@@ -157,28 +162,33 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             Ok(found) => {
                 for (text, vector) in texts.iter().zip(found) {
                     match vector {
-                        Ok(vector) => vectors.push(Ok(vector)),
-                        Err(_) => self.embed_batch(&[text], vectors)?,
+                        Ok(vector) => done.vectors.push(Ok(vector)),
+                        Err(_) => self.embed_batch(&[text], done)?,
                     }
                 }
             }
             Err(FailedRequest(failure, cause)) if !cause.may_be_text() => return Err(failure),
+            // Only a job has the time to find the one text on which a service hangs.
+            Err(FailedRequest(failure, RefusalCause::Hang)) if !self.is_job() => {
+                done.suspects = texts.len();
+                return Err(failure);
+            }
             Err(FailedRequest(failure, cause)) if texts.len() == 1 => {
                 if cause != RefusalCause::Error {
                     self.embed(PLAIN_TEXT)?;
                 }
-                vectors.push(Err(failure));
+                done.vectors.push(Err(failure));
             }
             // Each half that has the text would take another timeout.
             Err(FailedRequest(_, RefusalCause::Hang)) => {
                 self.embed(PLAIN_TEXT)?;
                 let mut single = texts.chunks(1);
-                single.try_for_each(|text| self.embed_batch(text, vectors))?;
+                single.try_for_each(|text| self.embed_batch(text, done))?;
             }
             Err(_) => {
                 let (first, second) = texts.split_at(texts.len() / 2);
-                self.embed_batch(first, vectors)?;
-                self.embed_batch(second, vectors)?;
+                self.embed_batch(first, done)?;
+                self.embed_batch(second, done)?;
             }
         }
         Ok(())
@@ -191,7 +201,10 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             ..*self
         };
         let mut paused = Duration::ZERO;
-        while let Err(FailedRequest(_, cause)) = hasty.request(&[PLAIN_TEXT]) {
+        while let Err(FailedRequest(failure, cause)) = hasty.request(&[PLAIN_TEXT]) {
+            if self.recovery.is_zero() {
+                return Err(failure);
+            }
             if cause != RefusalCause::Error || paused >= self.recovery {
                 return self.embed(PLAIN_TEXT).map(drop);
             }
@@ -233,10 +246,8 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                         false => self.link.post(&body, timeout),
                     });
             let response = response.map_err(|fault| {
-                // Only a job has the time to find the one text on which a service hangs.
                 let cause = match self.link.is_final(&fault) {
-                    true if self.is_job() => RefusalCause::Hang,
-                    true => RefusalCause::Service,
+                    true => RefusalCause::Hang,
                     false => RefusalCause::Error,
                 };
                 FailedRequest(ServiceFailure::Link(fault), cause)
@@ -251,7 +262,9 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             let pause = response.asked_pause().unwrap_or(backoff);
             paused = paused.saturating_add(pause);
             let is_repeated = match cause {
-                RefusalCause::Loading => paused <= self.patience.max(self.timeout),
+                RefusalCause::Loading => {
+                    !self.patience.is_zero() && paused <= self.patience.max(self.timeout)
+                }
                 RefusalCause::Busy => paused <= self.patience,
                 RefusalCause::Error => {
                     texts.len() == 1 && paused <= self.patience && retries < RETRIES_MAX

@@ -8,12 +8,15 @@ const HANG: u16 = 0;
 /// In place of a status: the service closes the connection.
 const CRASH: u16 = 1;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 struct ServiceCase {
     name: String,
     refusals: Vec<PlannedRefusal>,
     /// The length of the text.
     length: usize,
+    /// What a job that adds missing vectors does. A case without it is that of a call.
+    job: Option<String>,
     /// The length of the text that gets a vector, if one does.
     embedded: Option<f32>,
     requests: usize,
@@ -28,6 +31,8 @@ struct PlannedRefusal {
     retry_after: Option<String>,
     times: Option<usize>,
     longer_than: usize,
+    /// For how long the service is down after a crash.
+    down_ms: u64,
 }
 
 /// A service whose vector of a text is the text's length.
@@ -36,8 +41,6 @@ struct PlayedService {
     refusals: RefCell<Vec<PlannedRefusal>>,
     requests: Cell<usize>,
     paused: Cell<Duration>,
-    /// For how long the service is down after a crash, and until when.
-    restart: Duration,
     down_until: Cell<Duration>,
 }
 
@@ -67,7 +70,8 @@ impl ServiceLink for PlayedService {
         };
         refusal.times = refusal.times.map(|it| it - 1);
         if [HANG, CRASH].contains(&refusal.status) {
-            self.down_until.set(self.paused.get() + self.restart);
+            let restart = Duration::from_millis(refusal.down_ms);
+            self.down_until.set(self.paused.get() + restart);
             return Err(refusal.status);
         }
         Ok(ServiceResponse {
@@ -101,7 +105,7 @@ impl PlayedService {
             model: "toy",
             timeout: TIMEOUT_DEFAULT,
             patience,
-            recovery: patience.min(RECOVERY_OF_JOBS),
+            recovery: RECOVERY_OF_JOBS * u32::from(patience == PATIENCE_OF_JOBS),
         }
     }
 }
@@ -111,9 +115,18 @@ fn the_cases_of_all_clients_hold() {
     let cases = include_str!("../../../../sdk/embedding_cases.json");
     for case in serde_json::from_str::<Vec<ServiceCase>>(cases).unwrap() {
         let service = PlayedService::of(case.refusals);
-        let vector = service
-            .caller(PATIENCE_OF_CALLS)
-            .embed(&"a".repeat(case.length));
+        let text = "a".repeat(case.length);
+        if let Some(expected) = case.job {
+            let done = service.caller(PATIENCE_OF_JOBS).embed_each(&[&text]);
+            let seen = match (done.vectors.as_slice(), done.failure) {
+                ([Ok(_)], None) => "embeds the text",
+                ([Err(_)], None) => "skips the text",
+                _ => "fails",
+            };
+            assert_eq!(seen, expected, "{}", case.name);
+            continue;
+        }
+        let vector = service.caller(PATIENCE_OF_CALLS).embed(&text);
         let seen = (
             vector.ok().map(|it| it.as_slice()[0]),
             service.requests.get(),
@@ -174,24 +187,22 @@ fn a_reply_needs_one_usable_vector_for_each_text() {
 }
 
 #[test]
-fn a_service_that_one_text_crashes_is_awaited_for_a_while() {
-    for (patience, restart_s, skipped) in [
-        (PATIENCE_OF_JOBS, 5, Some(1)),
-        (PATIENCE_OF_JOBS, 60, None),
-        (PATIENCE_OF_CALLS, 1, Some(1)),
+fn a_call_waits_for_no_restart_and_names_the_suspect_texts() {
+    for (status, down_ms, expected) in [
+        (CRASH, 0, (3, 0)),
+        (CRASH, 1, (0, 3)),
+        (HANG, 0, (0, 3)),
+        (401, 0, (0, 0)),
     ] {
-        let mut service = PlayedService::of(vec![PlannedRefusal {
-            status: CRASH,
+        let service = PlayedService::of(vec![PlannedRefusal {
+            status,
             longer_than: 5,
+            down_ms,
             ..PlannedRefusal::default()
         }]);
-        service.restart = Duration::from_secs(restart_s);
-        let done = service.caller(patience).embed_each(&["a", "crashes", "b"]);
-        let failed = done.vectors.iter().position(Result::is_err);
-        assert_eq!(
-            (failed, done.failure.is_none()),
-            (skipped, skipped.is_some())
-        );
+        let done = (service.caller(PATIENCE_OF_CALLS)).embed_each(&["a", "crashes", "b"]);
+        assert_eq!((done.vectors.len(), done.suspects), expected);
+        assert_eq!(service.paused.get(), Duration::ZERO);
     }
 }
 
