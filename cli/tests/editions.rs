@@ -847,3 +847,30 @@ fn an_edition_that_was_killed_is_completed_by_the_same_command_and_can_be_undone
     }
     assert_eq!(table(), first);
 }
+
+#[test]
+fn a_value_that_is_added_under_an_alias_joins_those_of_its_row() {
+    for dates in [["", ""], ["--date 1970-01-11", "--date 1970-01-21"]] {
+        let node = NodeFolder::start();
+        node.add_curator();
+        node.run("alias add t://2 t://1");
+        node.run("alias add t://3 t://1");
+        let import = |row: &str, flags: &str| {
+            node.write("tags.csv", &format!("id,tag\n{row}\n"));
+            node.run(&format!(
+                "import tags.csv --subject t://{{id}} --header 1 {flags}"
+            ));
+            let answer = &node.json("query t://1 tag --lens none")["result"]["answers"][0];
+            let claims = answer["candidates"].as_array().unwrap().iter();
+            let mut values =
+                Vec::from_iter(claims.map(|it| it["object"]["value"].as_str().unwrap()));
+            values.sort_unstable();
+            values.join(" ")
+        };
+        let add = format!("--add {}", dates[1]);
+        assert_eq!(import("1,red", dates[0]), "red");
+        assert_eq!(import("2,blue", &add), "blue red");
+        assert_eq!(import("3,pink", &add), "blue pink red");
+        assert_eq!(import("1,green", ""), "green");
+    }
+}

@@ -51,24 +51,8 @@ impl<'s> SourceEditions<'s> {
     /// result does not depend on the order in which the records arrived.
     pub fn apply(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
         let cells = self.decide(own);
-        let overlapping = overlapping(&cells);
-        for (at, cell) in cells.iter().enumerate() {
-            let shares_time = overlapping.binary_search(&at).is_ok();
-            let timestamp = cell.state.holder.and_then(|holder| {
-                let dating = holder.complete.map(|it| it.edition.dating);
-                match dating.filter(|_| shares_time) {
-                    Some(EditionDating::Dated(date)) => cell.latest_held().max(Some(date)),
-                    Some(EditionDating::Undated) => {
-                        let others = overlapping.iter().filter_map(|at| cells.get(*at));
-                        let together = others.filter(|it| it.holder_is(holder));
-                        together.filter_map(DecidedCell::latest_held).max()
-                    }
-                    Some(EditionDating::PerClaim) | None if cell.is_one_statement(holder) => {
-                        cell.latest_held()
-                    }
-                    Some(EditionDating::PerClaim) | None => None,
-                }
-            });
+        let timestamps = timestamps(&cells);
+        for (cell, timestamp) in cells.iter().zip(timestamps) {
             let is_joined = self.hold(cell, timestamp, question);
             self.drop_others(cell, timestamp, question);
             let completed = cell.state.rests_on.iter().map(|it| it.completed_at);
@@ -250,6 +234,26 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         self.held().map(|it| it.signed).max()
     }
 
+    fn holder_id(&self) -> Option<EditionId> {
+        self.state.holder.map(|it| it.id)
+    }
+
+    /// Whether the cell has only values that imports have added.
+    fn only_adds(&self) -> bool {
+        let adds = |it: &SourceClaim<'_>| it.mark.is_some_and(|it| it.role == ClaimRole::Adds);
+        !self.state.held.is_empty() && self.held().all(adds)
+    }
+
+    /// Whether an earlier edition holds this cell than the `other`, which is for the same period.
+    fn precedes(&self, other: Option<&Self>) -> bool {
+        let period = |cell: &Self| cell.claims.first().map(|it| it.cell.period);
+        other.is_some_and(|it| {
+            self.holder_id().is_some()
+                && self.holder_id() < it.holder_id()
+                && period(self) == period(it)
+        })
+    }
+
     fn holder_is(&self, holder: CellHolder<'_>) -> bool {
         self.state.holder.is_some_and(|it| it.id == holder.id)
     }
@@ -269,6 +273,43 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         let own = self.held().filter(|it| it.edition() == Some(holder.id));
         own.map(|it| it.claim.received_at).min()
     }
+}
+
+/// For each cell, the timestamp that its held claims get, if they get one.
+fn timestamps(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<Option<Timestamp>> {
+    let overlapping = overlapping(cells);
+    let others = || overlapping.iter().filter_map(|at| cells.get(*at));
+    let of_statement = |at: usize, cell: &DecidedCell<'_, '_, '_>| {
+        let holder = cell.state.holder?;
+        let dating = holder.complete.map(|it| it.edition.dating);
+        match dating.filter(|_| overlapping.binary_search(&at).is_ok()) {
+            Some(EditionDating::Dated(date)) => cell.latest_held().max(Some(date)),
+            Some(EditionDating::Undated) => {
+                let together = others().filter(|it| it.holder_is(holder));
+                together.filter_map(DecidedCell::latest_held).max()
+            }
+            Some(EditionDating::PerClaim) | None if cell.is_one_statement(holder) => {
+                cell.latest_held()
+            }
+            Some(EditionDating::PerClaim) | None => None,
+        }
+    };
+    let all = cells.iter().enumerate();
+    let mut timestamps = Vec::from_iter(all.map(|(at, cell)| of_statement(at, cell)));
+    // Added values join the statement that the source had made under an alias of their cell.
+    let mut adding = overlapping.clone();
+    adding.retain(|at| cells.get(*at).is_some_and(DecidedCell::only_adds));
+    adding.sort_by_key(|at| cells.get(*at).and_then(DecidedCell::holder_id));
+    for at in adding {
+        let earlier = overlapping.iter().filter_map(|other| {
+            let cell = cells.get(*other).filter(|it| it.precedes(cells.get(at)))?;
+            timestamps.get(*other).copied()?.or(cell.latest_held())
+        });
+        if let Some((joined, own)) = earlier.max().zip(timestamps.get_mut(at)) {
+            *own = Some(joined);
+        }
+    }
+    timestamps
 }
 
 /// An edition that answers a question by named periods replaces the source's earlier answer
