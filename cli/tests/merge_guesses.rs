@@ -449,3 +449,35 @@ fn an_older_plan_compares_keys_as_it_did() {
     edit(&node, "merged.toml", "keys_by_time_and_case = true\n", "");
     assert_eq!(node.json("merge")["table"]["rows"], 3);
 }
+
+#[test]
+fn a_season_ends_in_every_file_where_one_file_shows_that_it_does() {
+    let node = with_files();
+    node.write("a.csv", "club,period,points\nA,2019/20,5\nA,2020/21,7\n");
+    node.write("b.csv", "club,period,goals\nA,2019/20,50\n");
+    let expected = "subject,period,club,points,goals\n\
+                    merged://A,2019/20,A,5,50\nmerged://A,2020/21,A,7,\n";
+    for line in ["merge a.csv b.csv --on club", "merge"] {
+        node.run(line);
+        assert_eq!(read(&node, "merged.csv"), expected);
+    }
+}
+
+#[test]
+fn a_day_in_a_column_name_that_is_read_only_in_part_is_reported() {
+    for (day, is_reported) in [("01/02/2026", true), ("2026-02-01", false)] {
+        let node = with_files();
+        node.write(
+            "a.csv",
+            &format!("id,Sales {day},Sales 13/02/2026\n1,5,6\n"),
+        );
+        node.write("b.csv", "id,name\n1,Acme\n");
+        for line in [
+            "import a.csv --subject s://{id}",
+            "merge a.csv b.csv --on id",
+        ] {
+            let said = node.run(line);
+            assert_eq!(said.contains("in two ways"), is_reported, "{line}: {said}");
+        }
+    }
+}

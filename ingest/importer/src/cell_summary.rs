@@ -60,7 +60,8 @@ pub fn added(mut summary: Value, counts: &CellCounts) -> Value {
     summary
 }
 
-/// Returns a warning for each numeric predicate that also has text values.
+/// Returns a warning for each numeric predicate that also has text values, and for a day that
+/// is not read.
 pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
     let mixed = &counts.texts_among_numbers;
     let line = |(predicate, kinds): (&String, &ValueKinds)| {
@@ -81,7 +82,20 @@ pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
                 digits as a number";
     let hint = (!mixed.is_empty()).then(|| hint.to_owned());
     let lines = mixed.iter().take(NAMED_MAX).map(line);
-    lines.chain(more).chain(hint).collect()
+    lines
+        .chain(more)
+        .chain(hint)
+        .chain(cut_day(counts))
+        .collect()
+}
+
+/// Says that only a part of the day in a column's name is read as its period, if that is so.
+pub fn cut_day(counts: &CellCounts) -> Option<String> {
+    Some(format!(
+        "the day in the column name {} could be read in two ways, so its second number is taken \
+         as the month, and its first goes into the predicate: write such days like 2026-02-01",
+        quoted(counts.cut_day.as_deref()?)
+    ))
 }
 
 /// Lists the most frequent missing-value markers or flags, each with its count.

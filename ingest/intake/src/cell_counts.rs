@@ -45,6 +45,9 @@ pub struct CellCounts {
     pub periods: Option<PeriodSpan>,
     /// The numeric predicates that also received text values.
     pub texts_among_numbers: BTreeMap<String, ValueKinds>,
+    /// A column like `Sales 01/02/2026`, of whose day only `02/2026` is read as its period.
+    #[serde(skip)]
+    pub cut_day: Option<String>,
 }
 
 /// The earliest and the latest of some periods, as they are written.
@@ -74,6 +77,7 @@ impl CellCounts {
         self.filtered += other.filtered;
         self.refused += other.refused;
         self.rows_without_value += other.rows_without_value;
+        self.cut_day = self.cut_day.take().or(other.cut_day);
         if let Some(span) = other.periods {
             self.note_period(span.first_ms, &span.first);
             self.note_period(span.last_ms, &span.last);

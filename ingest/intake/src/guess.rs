@@ -87,6 +87,7 @@ impl Mapping {
             subject,
             partial_subject: false,
             strict_key: false,
+            shares_ends: false,
             predicate,
             value: value.map(str::to_owned),
             source: column(&SOURCES).unwrap_or_else(|| constant(file)),

@@ -50,6 +50,10 @@ pub struct Mapping {
     /// Whether the day or the month comes first in 3/4/2026.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date_order: Option<DateOrder>,
+    /// Whether `2019/20` ends where 2020 begins, even if the table does not show that. A merge sets
+    /// it in each run.
+    #[serde(skip)]
+    pub shares_ends: bool,
     /// The columns to read, by name or pattern. Empty means all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,

@@ -55,14 +55,49 @@ impl ClaimPeriod {
 impl Mapping {
     /// Detects a table's period format from its column names and its first rows.
     pub(crate) fn period_style(&self, table: &Table) -> PeriodStyle {
+        let texts = self.period_texts(table);
+        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
+        let style = PeriodStyle::of(&texts, self.date_order);
+        PeriodStyle {
+            shares_ends: style.shares_ends || self.shares_ends,
+            ..style
+        }
+    }
+
+    /// The ranges among a table's first periods, each with whether it ends where its last part
+    /// begins.
+    pub fn ranges(&self, table: &Table) -> Vec<(String, bool)> {
+        let style = self.period_style(table);
+        let other = PeriodStyle {
+            shares_ends: !style.shares_ends,
+            ..style
+        };
+        let texts = self.period_texts(table).into_iter();
+        let ranges = texts.filter(|it| period(it, style) != period(it, other));
+        ranges.map(|it| (it, style.shares_ends)).collect()
+    }
+
+    fn period_texts(&self, table: &Table) -> Vec<String> {
         let columns = table.columns.iter();
         let named = columns.filter_map(|column| self.heading(column).period);
         let rows = table
             .sample()
             .filter_map(|row| self.row_period()?.fill(row));
-        let texts: Vec<_> = named.chain(rows).collect();
-        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
-        PeriodStyle::of(&texts, self.date_order)
+        named.chain(rows).collect()
+    }
+
+    /// The first column whose name has a day of which only the end is read as its period, since the
+    /// order of day and month is unclear.
+    pub(crate) fn column_with_cut_day(&self, table: &Table) -> Option<String> {
+        let is_cut = |column: &str| {
+            let Some(period) = self.heading(column).period else {
+                return false;
+            };
+            let mut words = column.split([' ', '_', '(', ')']);
+            words.any(|it| it != period && it.ends_with(&period) && day(it, None).is_some())
+        };
+        let cut = table.columns.iter().find(|it| is_cut(it));
+        cut.map(ToString::to_string)
     }
 
     /// Returns a row's publication date in ISO format; `None` if it has none. A time without a zone

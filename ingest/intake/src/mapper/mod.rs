@@ -99,6 +99,10 @@ impl RowMapper {
         let mut mapping = mapping.clone();
         mapping.read_conventions(table);
         let is_surveyed = mapping.types.is_some();
+        let counts = CellCounts {
+            cut_day: mapping.column_with_cut_day(table),
+            ..CellCounts::default()
+        };
         let mut mapper = Self {
             filter: RowFilter::new(&mapping.conditions, &table.columns, style(&mapping))?,
             periods: mapping.period_style(table),
@@ -107,7 +111,7 @@ impl RowMapper {
             plan: TablePlan::new(mapping, &table.columns)?,
             kinds: BTreeMap::new(),
             is_settled: is_surveyed && table.is_whole,
-            counts: CellCounts::default(),
+            counts,
         };
         for row in table.sample().filter(|row| row.claim.is_none()) {
             mapper.survey(row);

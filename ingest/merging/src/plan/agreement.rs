@@ -7,8 +7,9 @@ use super::drafting::DraftedFile;
 use super::formats::common_format;
 use super::{MergePlan, MergeSettings, PlanAddition, PlannedFile, inline_rule};
 use crate::profile::column_values::ColumnValues;
+use importer::SourceTables;
 use intake::{ClaimedColumn, ColumnProfile, ColumnRule, ColumnType, DUMPED_NULL};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One predicate, and the merge's input files that have values for it, in the order of the plan.
 struct PredicateFiles<'a> {
@@ -48,6 +49,23 @@ pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
     marks
         .chain(predicates.iter().flat_map(PredicateFiles::separators))
         .collect()
+}
+
+/// Lets a file end a range like `2019/20` where another file shows that it ends, for this run only.
+/// Returns whether that changes any file.
+pub(super) fn set_range_ends(sources: &[SourceTables], plan: &mut MergePlan) -> bool {
+    let files = plan.files.iter().zip(sources);
+    let ranges = Vec::from_iter(files.map(|(it, tables)| it.mapping.ranges(tables.first_table())));
+    let shown = ranges
+        .iter()
+        .flatten()
+        .filter(|(_, shares_ends)| *shares_ends);
+    let shown = BTreeSet::from_iter(shown.map(|(range, _)| range));
+    for (file, own) in plan.files.iter_mut().zip(&ranges) {
+        let differs = |(range, shares_ends): &(String, bool)| !shares_ends && shown.contains(range);
+        file.mapping.shares_ends = own.iter().any(differs);
+    }
+    plan.files.iter().any(|it| it.mapping.shares_ends)
 }
 
 /// Sets the types that give booleans, dates and phone numbers one format in all files, for this run

@@ -1,6 +1,8 @@
 //! Brings the plan on disk in line with the files that the command line names.
 
-use super::agreement::{cell_formats, new_periods, set_formats, set_value_types, text_types};
+use super::agreement::{
+    cell_formats, new_periods, set_formats, set_range_ends, set_value_types, text_types,
+};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
 use super::rivals::SeparateColumn;
 use super::{
@@ -17,6 +19,7 @@ use common::file::OutputFile;
 use common::progress::SharedProgress;
 use common::text::harmless;
 use host::text_input;
+use importer::cell_summary::cut_day;
 use importer::units::UnitConverter;
 use importer::{SourceTables, is_address};
 use intake::is_same_name;
@@ -195,7 +198,11 @@ impl PlanFile {
             return Err(file.mistake("is missing or lists no file: name the tables to merge"));
         }
         let left_out = file.surveyed.iter().filter_map(DraftedFile::left_out);
-        file.guesses.extend(left_out);
+        let cut_days = file
+            .surveyed
+            .iter()
+            .filter_map(|it| cut_day(&it.tally.cells));
+        file.guesses.extend(left_out.chain(cut_days));
         file.make_values_agree()?;
         if stored.as_ref() != Some(&file.text) {
             if stored.is_some_and(|it| it.contains("\r\n")) {
@@ -407,7 +414,8 @@ impl PlanFile {
         if self.add(text_types(&self.surveyed, &self.plan.settings))? {
             self.survey()?;
         }
-        if set_formats(&self.surveyed, &mut self.plan) {
+        let has_formats = set_formats(&self.surveyed, &mut self.plan);
+        if set_range_ends(&self.sources, &mut self.plan) || has_formats {
             self.survey()?;
         }
         let guesses = set_value_types(&self.surveyed, &mut self.plan);
