@@ -172,6 +172,8 @@ impl CellContext<'_> {
             split_flag(text).is_some() || first == 3 && without_spaces(text).is_some()
         };
         if may_be_missing(text) {
+            // Beside a comma and without numbers, a full stop is a value too.
+            kinds.has_doubtful |= text == ",";
             return;
         }
         if is_number && is_open() {

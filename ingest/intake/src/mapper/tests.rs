@@ -216,6 +216,7 @@ fn marks_are_missing_values_and_flags_stay_beside_their_numbers() {
 fn what_looks_like_a_mark_or_a_flag_is_a_value_among_texts() {
     for (name, cells, expected) in [
         ("land", ["NA", "DE", "x"], r#""NA"|"DE"|"x""#),
+        ("decimal mark", [".", ",", "."], r#""."|","|".""#),
         ("side", ["-", "+", "-"], r#""-"|"+"|"-""#),
         ("strand", ["-", "-", "n/a"], r#""-"|"-""#),
         ("class", ["-", "GLP", "12 b"], r#""GLP"|"12 b""#),
