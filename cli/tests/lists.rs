@@ -30,3 +30,28 @@ fn swapped_coordinates_conflict_and_swapped_tags_do_not() {
         assert!(!shown.contains("tags"), "{shown}");
     }
 }
+
+#[test]
+fn no_later_act_takes_the_past_of_an_ended_item_or_of_its_list() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    let act = |words: &str| {
+        node.output(&format!(
+            "record value {}",
+            words.replacen(' ', " p://ada allergy ", 1)
+        ))
+    };
+    let held = |time: &str| node.prints(&format!("show table --valid-at {time}"));
+    act("correct peanuts latex");
+    act("end latex --period 2022");
+    let past = held("2020");
+    assert!(past.contains("peanuts; latex"), "{past}");
+    act("correct pollen");
+    assert!(held("now").contains("pollen"));
+    let said = act("forget pollen");
+    assert!(format!("{said:?}").contains("restores 1"), "{said:?}");
+    assert_eq!(held("2020"), past);
+    act("end peanuts --period 2023");
+    act("remove latex");
+    assert_eq!(held("2020"), past);
+}

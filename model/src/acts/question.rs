@@ -201,8 +201,14 @@ impl<'a> AgentView<'a> {
 
     /// The agent's own claims that count at one moment.
     pub(super) fn list_at(&self, moment: ValidTime) -> ClaimSet {
+        self.list_after(moment, &ClaimSet::new())
+    }
+
+    /// Like [`Self::list_at`], once some claims are `retracted`.
+    pub(super) fn list_after(&self, moment: ValidTime, retracted: &ClaimSet) -> ClaimSet {
         let period = Validity::new(Some(moment), ValidTime::from_ms(moment.ms() + 1));
-        period.map(|period| self.before(period)).unwrap_or_default()
+        let counting = period.map(|period| self.after(period, &[], retracted));
+        &counting.unwrap_or_default() & &self.own
     }
 
     /// The agent's claims that would count in `period` after adding `drafts` and removing
@@ -230,7 +236,8 @@ impl<'a> AgentView<'a> {
         let mut counting = ClaimSet::new();
         let mut all: Vec<_> = self.each(stored).collect();
         all.extend((self.question.claims.len()..).zip(drafts));
-        all.retain(|(_, claim)| period.overlap(claim.validity).is_some());
+        // An end also decides which claims give way before it.
+        all.retain(|(_, claim)| claim.is_end() || period.overlap(claim.validity).is_some());
         let (positions, claims): (Vec<usize>, Vec<StoredClaim<'_>>) =
             all.into_iter().map(|(at, it)| (at, *it)).unzip();
         let how = TimelineTerms {

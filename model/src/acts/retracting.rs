@@ -26,7 +26,11 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         Some(list) if !list.is_empty() => view.those(&meant(act, view, &list), |claim| {
             claim.period().contains(now)
         }),
-        Some(_) | None => meant(act, view, &before),
+        // An item that has ended is out of the list already, and its past stays.
+        Some(_) => view.those(&meant(act, view, &before), |claim| {
+            claim.end.is_none_or(|end| now < end.at)
+        }),
+        None => meant(act, view, &before),
     };
     let counting = &meant & &before;
     if needs_period && shared(view, &counting).is_none() {
@@ -61,7 +65,12 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let repeated = &(&retracted & &view.repeated) - &before;
     draft.repeated_targets = view.each(&repeated).map(|(_, claim)| claim.id).collect();
     let after = view.after(period, &[], &retracted);
-    draft.effect = view.effect(&(&before - &(&history & &after)), &after);
+    // A claim that had only its past left is restored if it holds now again.
+    let returning = match period.contains(now) && !(&before & &after).is_empty() {
+        true => &view.list_after(now, &retracted) - &view.list_at(now),
+        false => ClaimSet::new(),
+    };
+    draft.effect = view.effect(&(&before - &returning), &after);
     Ok(draft)
 }
 

@@ -42,6 +42,7 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ),
         ("say a; end @40; say b; remove b", "a,a,a,a,,,"),
         ("say old; say a; end @40; forget a", ",,,,,,"),
+        ("add a; end @40; remove a", "a,a,a,a,,,"),
         ("say a; end @40; add b", "a,a,a,a,b,b,b"),
         ("say a; end @40; add a @30-99", "a,a,a,a,a,a,a"),
         ("say a b; end a @40; add a", "a b,a b,a b,a b,b a,b a,b a"),
