@@ -486,7 +486,8 @@ test("a job treats a service as that of every client does", async (context) => {
   }
   await indexed();
   await Promise.all(cases.map(async ({ name, refusals, job }, at) => {
-    const service = embeddingService((await startService(context, refusals)).url, "toy");
+    const { url: address } = await startService(context, refusals);
+    const service = embeddingService(address, "toy", { timeoutMs: 15_000 });
     const memory = new Memory(url, await AgentKey.create(), { ...service, onWarning: () => {} });
     const seen = await memory.embedMissing(`job://${at}/`)
       .then((added) => added ? "embeds the text" : "skips the text", () => "fails");
@@ -555,6 +556,8 @@ test("an ended value keeps its past, and a forgotten one is no answer", async (c
   assert.match(warnings.join(), /since 2019/);
   await assert.rejects(bob.forget(fact[0], undefined, undefined, { predicate: "x" }), /predicate/);
   await assert.rejects(bob.end(...fact, "Acme", "2025-06-30"), /options/);
+  await assert.rejects(bob.end(...fact, "Acme", { on: "2020", period: "2025" }), /not both/);
+  await assert.rejects(bob.say(...fact, "Acme", { index: "false" }), /index/);
   await bob.end(...fact, "Acme", { on: "2025-06-30" });
   assert.equal(await bob.ask(...fact), undefined);
   assert.equal((await bob.ask(...fact, { valid_at: "2025-03" })).value, "Acme");

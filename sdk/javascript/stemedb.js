@@ -52,8 +52,10 @@ const TOO_LONG = /too (large|long)|context (length|size)|maximum input length|mu
 /** How long a call, and a request of `embedMissing`, pause in all while a service is busy. */
 const [PATIENCE_OF_CALLS_MS, PATIENCE_OF_JOBS_MS] = [3000, 300_000];
 const EMBEDDING_REPLY_BYTES_MAX = 1 << 20;
-/** How long `embedMissing` waits for a service that has crashed, and between its tries. */
-const [RESTART_MS_MAX, RESTART_PAUSE_MS] = [15_000, 500];
+/** A service that refuses this text refuses every text. */
+const PLAIN_TEXT = "hello";
+/** How long `embedMissing` waits at least for a service that has crashed, and between its tries. */
+const [RESTART_MS_MIN, RESTART_PAUSE_MS] = [15_000, 500];
 /** How long an embeddings service is left alone after a timeout. */
 const EMBEDDING_PAUSE_MS = 60_000;
 /** The terms that say how a question is resolved. The others select the claims that match. */
@@ -244,9 +246,11 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
   url.pathname = `${base.replace(/\/embeddings$/, "")}/embeddings`;
   const headers = new Headers({ "content-type": "application/json" });
   if (apiKey) headers.set("authorization", `Bearer ${apiKey}`);
+  const restartMs = Math.max(timeoutMs, RESTART_MS_MIN);
   let pausedUntil = 0;
 
-  /** @param {string} body @returns {Promise<{ response: Response, reply: string }>} */
+  /** @param {string} body
+   * @returns {Promise<{ response: Response, reply: string, isSecond: boolean }>} */
   async function post(body, isSecond = false) {
     const signal = AbortSignal.timeout(timeoutMs + body.length);
     try {
@@ -257,14 +261,14 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
         signal,
         redirect: "manual",
       });
-      return { response, reply: await textUpTo(response, EMBEDDING_REPLY_BYTES_MAX) };
+      return { response, reply: await textUpTo(response, EMBEDDING_REPLY_BYTES_MAX), isSecond };
     } catch (cause) {
       // A service may have closed a connection that was idle.
       if (!signal.aborted && !isSecond) return await post(body, true);
       if (signal.aborted) pausedUntil = performance.now() + EMBEDDING_PAUSE_MS;
       throw Object.assign(new StemeError(`no answer from the embeddings service: ${cause}`), {
         cause,
-        mayPass: !signal.aborted,
+        passesWithinMs: signal.aborted ? 0 : restartMs,
       });
     }
   }
@@ -276,11 +280,18 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
     }
     const letters = [...text].slice(0, EMBEDDED_CHARS_MAX);
     const body = JSON.stringify({ model, input: [letters.join("")] });
+    let hasFailed = false;
     for (let [retries, pausedMs] = [0, 0];; retries += 1) {
-      const { response, reply } = await post(body);
+      const { response, reply, isSecond } = await post(body);
       const vector = response.ok && onlyVector(reply);
       if (Array.isArray(vector)) return vector;
-      const cause = refusalCause(response.status, reply);
+      let cause = refusalCause(response, reply);
+      hasFailed ||= isSecond;
+      // A service that this text has crashed may load its model again, and a proxy may answer for
+      // it. Only the plain text can wait for that without crashing it again.
+      if (cause === "unavailable") cause = text === PLAIN_TEXT ? "busy" : "error";
+      if (cause === "loading" && hasFailed && text !== PLAIN_TEXT) cause = "error";
+      hasFailed ||= cause === "error";
       if (cause === "too long" && letters.length > SHORT_TEXT_CHARS) {
         return await embed(letters.slice(0, letters.length / 2).join(""), patienceMs);
       }
@@ -289,7 +300,8 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
       const mayPass = cause === "loading" || cause === "busy" || cause === "error" && retries < 2;
       if (!mayPass || pausedMs > Math.max(patienceMs, cause === "loading" ? timeoutMs : 0)) {
         const why = `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`;
-        throw Object.assign(new StemeError(why), { mayPass: cause === "error" });
+        const passesWithinMs = cause === "error" ? restartMs : 0;
+        throw Object.assign(new StemeError(why), { passesWithinMs });
       }
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -303,12 +315,14 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
 }
 
 /** What the refusal of an embeddings service is due to.
- * @param {number} status @param {string} reply */
-function refusalCause(status, reply) {
+ * @param {Response} response @param {string} reply */
+function refusalCause({ status, headers }, reply) {
   if (status === 429 && reply.includes("insufficient_quota")) return "other";
   if (status === 503 && /loading model/i.test(reply)) return "loading";
   const isTooLong = [400, 422, 500].includes(status) && TOO_LONG.test(reply);
   if (status === 413 || isTooLong || status === 429 && /too large/i.test(reply)) return "too long";
+  const isBusy = askedPauseMs(headers) !== undefined || /busy|overloaded|slow down/i.test(reply);
+  if (status === 503 && !isBusy) return "unavailable";
   if (status === 429 || status === 503) return "busy";
   // A proxy may send its own error page with the status of a success.
   return status < 300 || status === 408 || status === 409 || status >= 500 ? "error" : "other";
@@ -329,11 +343,11 @@ function onlyVector(reply) {
 /** Repeats a request while an embeddings service may be restarting.
  * @param {() => Promise<unknown>} request */
 async function onceRestarted(request) {
-  for (const until = performance.now() + RESTART_MS_MAX;;) {
+  for (const began = performance.now();;) {
     try {
       return await request();
     } catch (error) {
-      if (!Object(error).mayPass || performance.now() >= until) throw error;
+      if (performance.now() - began >= (Object(error).passesWithinMs ?? 0)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RESTART_PAUSE_MS));
   }
@@ -461,6 +475,7 @@ export class Memory {
     // A short number is a year or a day, and a long one has milliseconds.
     const isTime = on instanceof Date || /:|^\d{11,}$/.test(String(on));
     const isNow = on === undefined || on === "now";
+    must(isNow || terms.period === undefined, "wrong_type", "on", "`on` or `period`, not both");
     const when = isNow ? {} : isTime ? { valid_from: on } : { period: String(on) };
     return (await this.#act("end", { subject, predicate, value }, { ...terms, ...when })).ended;
   }
@@ -714,7 +729,7 @@ export class Memory {
     const address = `/v1/records?${queryOf({ ack: this.#ack })}`;
     const headers = { "content-type": "application/x-ndjson" };
     const embed = (/** @type {string} */ text) => this.#vector(text, this.#embedPatiently);
-    const dimensions = (await embed("hello")).length;
+    const dimensions = (await embed(PLAIN_TEXT)).length;
     const usable = (/** @type {number[]} */ vector) => {
       must(vector.length === dimensions, "out_of_range", "vector", `${dimensions} elements`);
       return inWholeNumbers(vector);
@@ -729,11 +744,11 @@ export class Memory {
         const attempt = () =>
           embed(text).then(usable).catch(async (cause) => {
             // A model that fails on a plain word too is itself at fault, so that error is thrown.
-            await onceRestarted(() => embed("hello"));
+            await onceRestarted(() => embed(PLAIN_TEXT));
             return { cause };
           });
         let vector = await attempt();
-        if (!Array.isArray(vector) && vector.cause?.mayPass) vector = await attempt();
+        if (!Array.isArray(vector) && vector.cause?.passesWithinMs) vector = await attempt();
         if (!Array.isArray(vector)) {
           this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${vector.cause}`);
           continue;
@@ -1115,6 +1130,7 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
     must((label ?? valid_from ?? valid_to) != null, "wrong_type", "period", "a text like 2020-03");
     Object.assign(fields, { period: label, valid_from, valid_to });
   }
+  must(typeof fields.index !== "string", "wrong_type", "index", "true or false");
   const extras = withTimes(fields);
   /** @type {any} */
   const request = { act, subject, predicate, values, list: Array.isArray(value) || undefined };

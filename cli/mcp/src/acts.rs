@@ -71,7 +71,8 @@ pub(super) fn remember(
     let outlasting = done.effect.outlasting_note();
     lines.extend(outlasting.map(|note| format!("{note} To end it, call forget with ended.")));
     lines.extend(is_partial.then_some(done.effect.explanation));
-    lines.extend(unembedded.map(|why| format!("A later search will add its vector: {why}.")));
+    lines
+        .extend(unembedded.map(|why| format!("A later search will try to add its vector: {why}.")));
     lines.extend(hints);
     Ok(bounded(joined(&lines)))
 }

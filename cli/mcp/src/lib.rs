@@ -12,6 +12,7 @@ mod call;
 mod changes;
 mod client_key;
 mod contested;
+mod failed_texts;
 mod hints;
 mod history;
 mod http;

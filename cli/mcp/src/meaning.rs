@@ -1,6 +1,7 @@
 //! The vectors of `remember` and `search`. No tool fails because the embeddings service does.
 
 use super::call::{RequestTerms, ToolCall, with};
+use super::failed_texts::FailedTexts;
 use api_types::answer::UnembeddedClaim;
 use api_types::embedding::BATCH_TEXTS_MAX;
 use host::clock::NodeClock;
@@ -8,12 +9,9 @@ use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
 use model::claim_text::embedded_text;
 use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use stemedb_client::{
-    ClientError, EmbeddedClaims, EmbeddingError, EmbeddingService, MeaningSearch,
-};
+use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearch};
 use terminal::embedding_flags::lacking_note;
 use terminal::failure::CommandFailure;
 
@@ -23,8 +21,6 @@ const SLOW_FAILURE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of claims on which a server remembers that the service has failed.
-const FAILED_MAX: usize = 10_000;
 
 /// The embeddings service of an MCP server.
 pub(super) struct AgentEmbedder {
@@ -33,17 +29,8 @@ pub(super) struct AgentEmbedder {
     pause: Mutex<ServicePause>,
     /// Keeps each search from paying for vectors that cannot be stored.
     storing_pause: Mutex<ServicePause>,
-    /// How the service has failed on the texts of claims, by their ids.
-    failed: Mutex<BTreeMap<String, TextFailure>>,
-}
-
-/// A search cannot wait for a service to restart. So later searches find the text that crashes it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum TextFailure {
-    /// The service crashed or hung on a request with this text, which is sent alone from then on.
-    Suspect,
-    /// The service has refused the text, or failed on it again. It is not sent any more.
-    Refused,
+    /// A search holds this lock while it adds vectors, so that no other sends the same texts.
+    failed: Mutex<FailedTexts>,
 }
 
 /// Keeps a service that hangs from slowing down every call. A quick failure causes no pause.
@@ -123,11 +110,12 @@ impl AgentEmbedder {
         if matches!(are_lacking(), Ok(false)) {
             return None;
         }
+        let mut failed = host::lock(&self.failed);
         let mut skipped = 0;
-        match self.fill_pages(call, meaning, subjects.clone(), &mut skipped) {
+        match self.fill_pages(call, meaning, subjects.clone(), &mut failed, &mut skipped) {
             Ok(false) if skipped > 0 => Some(format!(
-                "The embeddings service refuses {skipped} of the claims, which only words can \
-                 find. `stemedb record embed` names them."
+                "The embeddings service has failed on {skipped} of the claims, which only words \
+                 can find for now. `stemedb record embed` tries them again."
             )),
             // The key may read claims to which it cannot add a vector.
             Ok(false) => lacking_note(are_lacking().map_err(CommandFailure::from)),
@@ -141,6 +129,7 @@ impl AgentEmbedder {
         call: &ToolCall<'_>,
         meaning: &MeaningSearch,
         mut terms: RequestTerms,
+        failed: &mut FailedTexts,
         skipped: &mut usize,
     ) -> Result<bool, CommandFailure> {
         let until = self.clock.monotonic() + FILLING_MAX;
@@ -157,15 +146,16 @@ impl AgentEmbedder {
                 page => page?,
             };
             let mut claims = page.claims;
-            let failure = |it: &UnembeddedClaim| host::lock(&self.failed).get(&it.id).copied();
-            let refused = claims.extract_if(.., |it| failure(it) == Some(TextFailure::Refused));
-            *skipped += refused.count();
-            claims.sort_by_key(|it| failure(it).is_some());
+            let now = self.clock.monotonic();
+            *skipped += claims
+                .extract_if(.., |it| failed.is_resting(&it.id, now))
+                .count();
+            claims.sort_by_key(|it| failed.count(&it.id));
             while !claims.is_empty() {
                 let began = self.clock.monotonic();
-                let unsuspected = claims.partition_point(|it| failure(it).is_none());
-                let batch = Vec::from_iter(claims.drain(..count.min(unsuspected).max(1)));
-                *skipped += self.fill(call, dimensions, &batch)?;
+                let untried = claims.partition_point(|it| failed.count(&it.id) == 0);
+                let batch = Vec::from_iter(claims.drain(..count.min(untried).max(1)));
+                *skipped += self.fill(call, dimensions, &batch, failed)?;
                 let now = self.clock.monotonic();
                 let per_text = now.saturating_sub(began).as_micros() / batch.len() as u128;
                 let fitting = until.saturating_sub(now).as_micros() / per_text.max(1);
@@ -189,6 +179,7 @@ impl AgentEmbedder {
         call: &ToolCall<'_>,
         dimensions: usize,
         claims: &[UnembeddedClaim],
+        failed: &mut FailedTexts,
     ) -> Result<usize, CommandFailure> {
         let began = self.clock.monotonic();
         host::lock(&self.pause).must_be_over(began)?;
@@ -196,7 +187,9 @@ impl AgentEmbedder {
         let key = &call.memory.key.secret;
         let done = (call.client).embed_claims(&self.service, dimensions, claims, key, call.now());
         let done = done.inspect_err(|error| host::lock(&self.storing_pause).begin(error, began))?;
-        self.note_failed_texts(&done);
+        for claim in done.skipped.iter().map(|(it, _)| it).chain(&done.suspects) {
+            failed.note(&claim.id, self.clock.monotonic());
+        }
         match done.failure {
             // Only a hang would slow the next search down: a suspect text comes last, and alone.
             Some(error)
@@ -206,22 +199,6 @@ impl AgentEmbedder {
             }
             Some(error) => Err(self.noted(error, began)),
             None => Ok(done.skipped.len()),
-        }
-    }
-
-    fn note_failed_texts(&self, done: &EmbeddedClaims<'_>) {
-        let mut failed = host::lock(&self.failed);
-        let refused = done
-            .skipped
-            .iter()
-            .map(|(it, _)| (it, TextFailure::Refused));
-        let suspects = done.suspects.iter().map(|it| (it, TextFailure::Suspect));
-        for (claim, failure) in refused.chain(suspects) {
-            if let Some(earlier) = failed.get_mut(&claim.id) {
-                *earlier = TextFailure::Refused;
-            } else if failed.len() < FAILED_MAX {
-                failed.insert(claim.id.clone(), failure);
-            }
         }
     }
 

@@ -70,7 +70,7 @@ fn facts_are_found_by_meaning_even_if_they_were_stored_without_a_vector() {
     assert!(!remember(&ann, "a://1", "beagle").contains("vector"));
 
     is_down.store(true, Ordering::Relaxed);
-    assert!(remember(&ann, "a://2", "Volvo").contains("A later search will add its vector"));
+    assert!(remember(&ann, "a://2", "Volvo").contains("A later search will try to add its vector"));
     assert!(awaited("a://2", || search("Volvo")).contains("used words only"));
     is_down.store(false, Ordering::Relaxed);
     // The command adds no vectors, so this one came with its claim.
@@ -109,7 +109,7 @@ fn a_text_that_takes_the_service_down_costs_no_other_claim_its_vector() {
         crashes.fetch_add(has_crashed.into(), Ordering::Relaxed);
         said
     };
-    awaited("refuses 1 of the claims", search);
+    awaited("failed on 1 of the claims", search);
     awaited("beagle", search);
     assert_eq!(crashes.into_inner(), 2);
 }

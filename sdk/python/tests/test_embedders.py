@@ -183,3 +183,10 @@ def test_a_refused_text_is_skipped_unless_every_text_is_refused(ann: Memory) -> 
         assert bob.embed_missing("refused://") == 2
     with Memory("bob", embed=Embedder("dead", lambda _: [])) as bob, pytest.raises(EmbeddingError):
         bob.embed_missing("refused://")
+
+
+def test_a_text_in_place_of_false_and_a_second_end_are_refused(ann: Memory) -> None:
+    with pytest.raises(TypeError, match="index"):
+        ann.say("wrong://a", "is", "secret", index="false")
+    with pytest.raises(TypeError, match="not both"):
+        ann.end("wrong://a", "is", on="2020", period="2025")

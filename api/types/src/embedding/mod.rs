@@ -23,7 +23,7 @@ pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 pub const PATIENCE_OF_CALLS: Duration = Duration::from_secs(3);
 /// The longest total pause within one request of a job that embeds many claims.
 pub const PATIENCE_OF_JOBS: Duration = Duration::from_secs(300);
-/// How long a job waits for a service that has crashed.
+/// How long a job waits for a service that has crashed, unless its timeout is longer.
 pub const RECOVERY_OF_JOBS: Duration = Duration::from_secs(15);
 /// Maximum number of texts in one request.
 pub const BATCH_TEXTS_MAX: usize = 32;
@@ -155,15 +155,19 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         };
         let outcome = match attempt()? {
             // The service may have been unwell for another reason than this text.
-            Err(FailedRequest(_, RefusalCause::Error)) if texts.len() == 1 => attempt()?,
+            Err(FailedRequest(_, RefusalCause::Error)) if texts.len() == 1 && self.is_job() => {
+                attempt()?
+            }
             outcome => outcome,
         };
+        // The pauses of a call must not add up over the parts of its batch.
+        let for_parts = if self.is_job() { self } else { &self.hasty() };
         match outcome {
             Ok(found) => {
                 for (text, vector) in texts.iter().zip(found) {
                     match vector {
                         Ok(vector) => done.vectors.push(Ok(vector)),
-                        Err(_) => self.embed_batch(&[text], done)?,
+                        Err(_) => for_parts.embed_batch(&[text], done)?,
                     }
                 }
             }
@@ -187,8 +191,8 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             }
             Err(_) => {
                 let (first, second) = texts.split_at(texts.len() / 2);
-                self.embed_batch(first, done)?;
-                self.embed_batch(second, done)?;
+                for_parts.embed_batch(first, done)?;
+                for_parts.embed_batch(second, done)?;
             }
         }
         Ok(())
@@ -196,22 +200,26 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
 
     /// Returns once the service embeds a plain text again.
     fn await_recovery(&self) -> Result<(), Failure<Link>> {
-        let hasty = Self {
-            patience: Duration::ZERO,
-            ..*self
-        };
         let mut paused = Duration::ZERO;
-        while let Err(FailedRequest(failure, cause)) = hasty.request(&[PLAIN_TEXT]) {
+        while let Err(FailedRequest(failure, cause)) = self.hasty().request(&[PLAIN_TEXT]) {
             if self.recovery.is_zero() {
                 return Err(failure);
             }
-            if cause != RefusalCause::Error || paused >= self.recovery {
+            if cause != RefusalCause::Error || paused >= self.recovery.max(self.timeout) {
                 return self.embed(PLAIN_TEXT).map(drop);
             }
             self.link.pause(FIRST_PAUSE);
             paused += FIRST_PAUSE;
         }
         Ok(())
+    }
+
+    /// The same caller, without pauses.
+    fn hasty(&self) -> Self {
+        Self {
+            patience: Duration::ZERO,
+            ..*self
+        }
     }
 
     fn is_job(&self) -> bool {
@@ -236,15 +244,16 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         let extra = TIMEOUT_PER_TEXT * further_texts + Duration::from_millis(body.len() as u64);
         let timeout = self.timeout.saturating_add(extra);
         let (mut retries, mut paused) = (0, Duration::ZERO);
+        let mut has_failed = false;
         loop {
-            // A service may have closed a connection that was idle.
-            let response =
-                self.link
-                    .post(&body, timeout)
-                    .or_else(|fault| match self.link.is_final(&fault) {
-                        true => Err(fault),
-                        false => self.link.post(&body, timeout),
-                    });
+            let response = match self.link.post(&body, timeout) {
+                // A service may have closed a connection that was idle.
+                Err(fault) if !self.link.is_final(&fault) => {
+                    has_failed = true;
+                    self.link.post(&body, timeout)
+                }
+                response => response,
+            };
             let response = response.map_err(|fault| {
                 let cause = match self.link.is_final(&fault) {
                     true => RefusalCause::Hang,
@@ -256,6 +265,14 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 Ok(vectors) => return Ok(vectors),
                 Err(failed) => failed,
             };
+            // A service that these texts have crashed may load its model again, and a proxy may
+            // answer for it. Only the plain text can wait for that without crashing it again.
+            let cause = match cause {
+                RefusalCause::Loading if has_failed && texts != [PLAIN_TEXT] => RefusalCause::Error,
+                RefusalCause::Unavailable if texts != [PLAIN_TEXT] => RefusalCause::Error,
+                cause => cause,
+            };
+            has_failed |= cause == RefusalCause::Error;
             let backoff = FIRST_PAUSE
                 .saturating_mul(2_u32.saturating_pow(retries))
                 .min(PAUSE_MAX);
@@ -265,7 +282,7 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 RefusalCause::Loading => {
                     !self.patience.is_zero() && paused <= self.patience.max(self.timeout)
                 }
-                RefusalCause::Busy => paused <= self.patience,
+                RefusalCause::Busy | RefusalCause::Unavailable => paused <= self.patience,
                 RefusalCause::Error => {
                     texts.len() == 1 && paused <= self.patience && retries < RETRIES_MAX
                 }

@@ -9,6 +9,8 @@ use std::time::Duration;
 const MESSAGE_CHARS_MAX: usize = 200;
 /// The shortest pause, also if a service asks for none.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
+/// The words with which services say that they have too much to do.
+const BUSY: [&str; 3] = ["busy", "overloaded", "slow down"];
 /// The phrases with which services refuse a text that exceeds the model's context.
 const TOO_LONG: [&str; 6] = [
     "too large",
@@ -39,6 +41,8 @@ pub(super) enum RefusalCause {
     Loading,
     /// A rate limit or a full queue.
     Busy,
+    /// A 503 that gives no reason, as from a proxy whose service is down.
+    Unavailable,
     /// An error that may pass, or come again for one text.
     Error,
     /// A text is too long for the model.
@@ -92,6 +96,9 @@ impl ServiceResponse {
             // A request may exceed the limit of a whole minute, but a queue can be too long too.
             429 if says("too large") => RefusalCause::TooLong,
             400 | 422 | 500 if TOO_LONG.into_iter().any(says) => RefusalCause::TooLong,
+            503 if self.asked_pause().is_none() && !BUSY.into_iter().any(says) => {
+                RefusalCause::Unavailable
+            }
             429 | 503 => RefusalCause::Busy,
             408 | 409 | 500.. => RefusalCause::Error,
             ..400 | 401 | 404 | 405 => RefusalCause::Service,

@@ -207,6 +207,18 @@ fn a_call_waits_for_no_restart_and_names_the_suspect_texts() {
 }
 
 #[test]
+fn a_call_pauses_for_no_part_of_a_refused_batch() {
+    let service = PlayedService::of(vec![PlannedRefusal {
+        status: 500,
+        longer_than: 5,
+        ..PlannedRefusal::default()
+    }]);
+    let done = (service.caller(PATIENCE_OF_CALLS)).embed_each(&["refused"; 16]);
+    assert_eq!(done.vectors.len(), 16);
+    assert_eq!(service.paused.get(), Duration::ZERO);
+}
+
+#[test]
 fn one_unusable_vector_costs_no_other_text_a_second_request() {
     let service = PlayedService::default();
     let done = service.caller(PATIENCE_OF_JOBS).embed_each(&["a", "", "b"]);

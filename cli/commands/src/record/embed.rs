@@ -74,6 +74,10 @@ impl EmbedCommand {
                 added += done.added as u64;
                 skipped += done.skipped.len() as u64;
                 progress.set_message(format!("Embedded {} claims", grouped(added)));
+                for claim in &done.suspects {
+                    let named = harmless(&format!("{} on {}", claim.id, claim.subject));
+                    tell(format!("The service's last request had the claim {named}."));
+                }
                 if let Some(failure) = done.failure {
                     let stored =
                         format!("stopped after {} vectors, which are stored", grouped(added));

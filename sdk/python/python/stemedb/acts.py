@@ -48,6 +48,8 @@ class Act:
         if isinstance(period := fields.get("period"), Period):
             fields.update(period=period.label, valid_from=period.start, valid_to=period.end)
         fields = {name: one for name, one in fields.items() if one is not None}
+        if isinstance(fields.get("index"), str):
+            raise TypeError("index: expected True or False")
         self.is_hidden = not fields.pop("index", True)
         """Whether no model may ever see the claims."""
         fields |= {name: to_ms(name, fields[name]) for name in _TIMES if name in fields}

@@ -157,6 +157,8 @@ class AsyncMemory:
         """
         terms |= {} if value is None else {"value": value}
         if on not in (None, "now"):
+            if terms.get("period") is not None:
+                raise TypeError("end takes `on` or `period`, not both")
             terms |= {"valid_from": on} if ":" in str(on) else {"period": str(on)}
         async with self._actor().turn(subject, predicate):
             return (
