@@ -461,6 +461,21 @@ fn a_season_ends_in_every_file_where_one_file_shows_that_it_does() {
         node.run(line);
         assert_eq!(read(&node, "merged.csv"), expected);
     }
+    for (first, second, periods) in [
+        ("2019/20", "2020/21", "2019/20 2020/21"),
+        (
+            "2010/11,5\nA,2011/12,6\nA,2012/13",
+            "2010/11",
+            "2010/11 2011/12 2012/13",
+        ),
+    ] {
+        node.write("a.csv", &format!("club,period,points\nA,{first},5\n"));
+        node.write("b.csv", &format!("club,period,goals\nA,{second},50\n"));
+        node.run("merge");
+        let table = read(&node, "merged.csv");
+        let seen = table.lines().skip(1).filter_map(|it| it.split(',').nth(1));
+        assert_eq!(Vec::from_iter(seen).join(" "), periods);
+    }
 }
 
 #[test]

@@ -240,9 +240,11 @@ fn an_order_whose_line_is_refused_keeps_its_shipment_and_its_customer() {
         for options in ["", "--on order_id"] {
             let node = merged(&files, options);
             let before = lines(&node);
-            edit(&node, "orders.csv", "O2,C1,20", "O2,C1,20,5");
-            assert_eq!(node.output("merge").status.code(), Some(3));
-            assert_eq!(lines(&node), before, "{files:?} {options}");
+            for (file, line) in [("orders.csv", "O2,C1,20"), ("customers.csv", "Cob,Lima")] {
+                edit(&node, file, line, &format!("{line},5"));
+                assert_eq!(node.output("merge").status.code(), Some(3));
+                assert_eq!(lines(&node), before, "{files:?} {options}");
+            }
         }
         files.swap(0, 1);
     }
@@ -265,4 +267,138 @@ fn the_crosswalk_gives_each_row_the_reason_of_its_own_join() {
     ] {
         assert!(crosswalk.contains(line), "{line}: {crosswalk}");
     }
+}
+
+const NUMBERED_ORDERS: &str = "id,customer_id,total\n1,2,100\n2,2,200\n3,1,300\n4,1,400\n\
+                               5,3,500\n6,3,600\n";
+const NUMBERED_CUSTOMERS: &str = "id,name\n1,Ada\n2,Ben\n3,Cy\n4,Di\n";
+const NUMBERED_SHIPMENTS: &str = "id,order_id,carrier\n1,6,DHL\n2,1,UPS\n3,4,GLS\n";
+
+/// The cells of these columns in the rows that have a total, ordered by their text.
+fn orders(node: &NodeFolder, columns: &[&str]) -> String {
+    let table = read(node, "merged.csv");
+    let mut lines = table.lines().map(|it| Vec::from_iter(it.split(',')));
+    let header = lines.next().unwrap();
+    let place = |name: &&str| header.iter().position(|it| it == name).expect(&table);
+    let rows = lines.map(|row| Vec::from_iter(columns.iter().map(|it| row[place(it)])).join(" "));
+    let mut rows = Vec::from_iter(rows.filter(|it| !it.starts_with(' ')));
+    rows.sort_unstable();
+    Vec::from_iter(rows.iter().map(|it| it.trim())).join(", ")
+}
+
+#[test]
+fn the_own_id_of_a_shipment_is_never_taken_for_that_of_a_customer() {
+    let one_each = "id,customer_id,total\n1,3,100\n4,2,400\n5,1,500\n6,4,600\n";
+    for (file, expected) in [
+        (
+            NUMBERED_ORDERS,
+            "100 Ben UPS, 200 Ben, 300 Ada, 400 Ada GLS, 500 Cy, 600 Cy DHL",
+        ),
+        (one_each, "100 Cy UPS, 400 Ben GLS, 500 Ada, 600 Di DHL"),
+    ] {
+        let files = [
+            ("orders.csv", file),
+            ("customers.csv", NUMBERED_CUSTOMERS),
+            ("shipments.csv", NUMBERED_SHIPMENTS),
+        ];
+        for options in ["", "--on customer_id,id"] {
+            let at_once = merged(&files, options);
+            let later = merged(&files[..2], options);
+            later.write("shipments.csv", NUMBERED_SHIPMENTS);
+            later.run("merge merged.toml shipments.csv");
+            for (node, how) in [(at_once, "at once"), (later, "later")] {
+                let seen = orders(&node, &["total", "name", "carrier"]);
+                assert_eq!(
+                    seen,
+                    expected,
+                    "{options} {how}: {}",
+                    read(&node, "merged.csv")
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_shipment_is_not_joined_to_the_customer_who_has_its_number() {
+    let table = |header: &str, rows: u32, row: fn(u32) -> String| {
+        format!(
+            "{header}\n{}\n",
+            Vec::from_iter((1..=rows).map(row)).join("\n")
+        )
+    };
+    let orders = table("id,customer_id,total", 30, |n| {
+        format!("{n},{},{}", n * 7 % 41, n + 500)
+    });
+    let shipments = table("id,order_id,carrier", 20, |n| {
+        format!("{n},{},van{n}", n * 3 % 31)
+    });
+    let customers = table("id,name", 40, |n| format!("{n},firm{n}"));
+    let files = [
+        ("orders.csv", &*orders),
+        ("shipments.csv", &shipments),
+        ("customers.csv", &customers),
+    ];
+    let seen = self::orders(&merged(&files, "--on customer_id,id"), &["total", "name"]);
+    let expected = (1..=30).map(|n| format!("{} firm{}", n + 500, n * 7 % 41));
+    assert_eq!(seen, Vec::from_iter(expected).join(", "));
+}
+
+#[test]
+fn two_ids_of_a_later_file_never_share_a_column() {
+    let products = "id,title\n1,Nail\n2,Saw\n3,Glue\n";
+    let node = merged(
+        &[
+            ("customers.csv", NUMBERED_CUSTOMERS),
+            ("products.csv", products),
+        ],
+        "",
+    );
+    node.write(
+        "orders.csv",
+        "id,customer_id,product_id,total\n1,1,3,10\n2,1,2,20\n3,2,3,30\n4,4,1,40\n",
+    );
+    node.run("merge merged.toml orders.csv");
+    let table = read(&node, "merged.csv");
+    assert!(!table.contains(';'), "{table}");
+}
+
+#[test]
+fn customers_are_looked_up_in_each_file_that_has_some_of_them() {
+    let files = [
+        (
+            "orders.csv",
+            "order_id,customer_id,total\nO1,C1,10\nO2,C1,20\nO3,C2,30\nO4,C2,40\nO5,C7,50\n",
+        ),
+        (
+            "south.csv",
+            "customer_id,name,city\nC7,Gus,Cusco\nC8,Hal,Perth\n",
+        ),
+        ("north.csv", CUSTOMERS),
+    ];
+    let node = merged(&files, "");
+    let seen = orders(&node, &["total", "name"]);
+    assert_eq!(seen, "10 Acme, 20 Acme, 30 Bor, 40 Bor, 50 Gus");
+    assert_eq!(row(&node, "south/C8"), ",C8,,Hal,Perth");
+}
+
+#[test]
+fn the_country_of_a_customer_does_not_hide_that_of_a_product() {
+    let files = [
+        (
+            "orders.csv",
+            "order_id,customer_id,product_id\nO1,C1,P1\nO2,C1,P2\nO3,C2,P2\nO4,C2,P1\n",
+        ),
+        (
+            "customers.csv",
+            "customer_id,name,country_id\nC1,Acme,K1\nC2,Bor,K1\n",
+        ),
+        (
+            "products.csv",
+            "product_id,title,country_id\nP1,Nail,K2\nP2,Saw,K2\n",
+        ),
+        ("countries.csv", "country_id,country\nK1,Peru\nK2,Chile\n"),
+    ];
+    let node = merged(&files, "");
+    assert_eq!(row(&node, "orders/O1"), "O1,C1,P1,Acme,K1,Nail,K2,Peru");
 }

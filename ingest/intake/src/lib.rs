@@ -71,7 +71,7 @@ pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice, is_id};
 pub use row_numbers::RowCounter;
-pub use row_time::PERIOD_META_KEY;
+pub use row_time::{PERIOD_META_KEY, TableRanges};
 pub use scale::ScaleFactor;
 pub use standard_form::{bare_phone_number, compact_day, spelled_boolean};
 pub use table::{Row, Table, TableError, TableLayout, is_same_name};

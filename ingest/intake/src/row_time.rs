@@ -3,7 +3,7 @@
 use crate::mapping::{Mapping, RowRefusal};
 use crate::table::{Row, Table};
 use crate::value::AmbiguousCell;
-use dates::{PeriodStyle, ReadDay, day, day_start_ms, period, split_time};
+use dates::{Period, PeriodStyle, ReadDay, day, day_start_ms, period, split_time};
 
 /// The `meta` key that holds the name of a claim's period.
 pub const PERIOD_META_KEY: &str = "period";
@@ -52,6 +52,17 @@ impl ClaimPeriod {
     }
 }
 
+/// The ranges of a table, each up to the start of its last part.
+#[derive(Debug)]
+pub struct TableRanges {
+    /// Those that the table itself shows to be ranges.
+    pub certain: Vec<Period>,
+    /// All periods, if each can be read as a range, as `2010/11` can.
+    pub possible: Vec<Period>,
+    /// Whether the table itself shows that its ranges end there.
+    pub shares_ends: bool,
+}
+
 impl Mapping {
     /// Detects a table's period format from its column names and its first rows.
     pub(crate) fn period_style(&self, table: &Table) -> PeriodStyle {
@@ -60,21 +71,35 @@ impl Mapping {
         let style = PeriodStyle::of(&texts, self.date_order);
         PeriodStyle {
             shares_ends: style.shares_ends || self.shares_ends,
+            has_split_years: style.has_split_years || self.shares_ends,
             ..style
         }
     }
 
-    /// The ranges among a table's first periods, each with whether it ends where its last part
-    /// begins.
-    pub fn ranges(&self, table: &Table) -> Vec<(String, bool)> {
+    /// The ranges among a table's first periods.
+    pub fn ranges(&self, table: &Table) -> TableRanges {
         let style = self.period_style(table);
-        let other = PeriodStyle {
-            shares_ends: !style.shares_ends,
-            ..style
+        let texts = self.period_texts(table);
+        let read = |has_split_years| {
+            texts.iter().map(move |text| {
+                let [short, long] = [true, false].map(|shares_ends| {
+                    period(
+                        text,
+                        PeriodStyle {
+                            has_split_years,
+                            shares_ends,
+                            ..style
+                        },
+                    )
+                });
+                short.filter(|_| short != long)
+            })
         };
-        let texts = self.period_texts(table).into_iter();
-        let ranges = texts.filter(|it| period(it, style) != period(it, other));
-        ranges.map(|it| (it, style.shares_ends)).collect()
+        TableRanges {
+            certain: read(style.has_split_years).flatten().collect(),
+            possible: read(true).collect::<Option<_>>().unwrap_or_default(),
+            shares_ends: style.shares_ends,
+        }
     }
 
     fn period_texts(&self, table: &Table) -> Vec<String> {

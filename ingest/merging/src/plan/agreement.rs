@@ -7,6 +7,7 @@ use super::drafting::DraftedFile;
 use super::formats::common_format;
 use super::{MergePlan, MergeSettings, PlanAddition, PlannedFile, inline_rule};
 use crate::profile::column_values::ColumnValues;
+use dates::Period;
 use importer::SourceTables;
 use intake::{ClaimedColumn, ColumnProfile, ColumnRule, ColumnType, DUMPED_NULL};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,19 +52,23 @@ pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
         .collect()
 }
 
-/// Lets a file end a range like `2019/20` where another file shows that it ends, for this run only.
-/// Returns whether that changes any file.
+/// Lets a file end a range like `2015-2020` where 2020 begins, if another file shows that it does.
+/// For a season like `2019/20`, the season before or after it shows that too. This holds for this
+/// run only. Returns whether it changes any file.
 pub(super) fn set_range_ends(sources: &[SourceTables], plan: &mut MergePlan) -> bool {
     let files = plan.files.iter().zip(sources);
     let ranges = Vec::from_iter(files.map(|(it, tables)| it.mapping.ranges(tables.first_table())));
-    let shown = ranges
-        .iter()
-        .flatten()
-        .filter(|(_, shares_ends)| *shares_ends);
-    let shown = BTreeSet::from_iter(shown.map(|(range, _)| range));
+    let shown = ranges.iter().filter(|it| it.shares_ends);
+    let shown = BTreeSet::from_iter(shown.flat_map(|it| &it.certain));
+    let is_season = |it: &&Period| it.end.year() - it.start.year() == 1;
+    let seasons = ranges.iter().flat_map(|it| &it.certain).filter(is_season);
+    let seasons = BTreeSet::from_iter(seasons);
+    let meets =
+        |one: &Period| (seasons.iter()).any(|it| it.start == one.end || it.end == one.start);
     for (file, own) in plan.files.iter_mut().zip(&ranges) {
-        let differs = |(range, shares_ends): &(String, bool)| !shares_ends && shown.contains(range);
-        file.mapping.shares_ends = own.iter().any(differs);
+        let mut all = own.certain.iter().chain(&own.possible);
+        file.mapping.shares_ends =
+            !own.shares_ends && all.any(|it| shown.contains(it) || (is_season(&it) && meets(it)));
     }
     plan.files.iter().any(|it| it.mapping.shares_ends)
 }

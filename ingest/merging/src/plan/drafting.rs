@@ -7,6 +7,7 @@ use super::columns::{MergedColumn, name_columns};
 use super::file::{PlanFile, stem};
 use super::foreign_keys::{
     KeyNames, NamedTable, PossibleReference, key_names, possible_references, split_by_role,
+    split_off_own_ids,
 };
 use super::formats::standardise;
 use super::look_ups;
@@ -259,10 +260,11 @@ impl PlanDraft {
         let settings = &plan.plan.settings;
         let prefix = &settings.prefix;
         let planned_key = plan.plan.files.iter().flat_map(|it| it.shared_key(prefix));
-        let shared_key = named_key
-            .iter()
-            .cloned()
-            .chain(planned_key.map(str::to_owned));
+        let shared_key = named_key.iter().cloned().chain(
+            planned_key
+                .chain(referring_names(&plan.plan))
+                .map(str::to_owned),
+        );
         let shared_key = Vec::from_iter(shared_key);
         let places = plan.plan.files.iter().map(|it| &it.place).chain(&new);
         let tables = Vec::from_iter(places.zip(&plan.sources).map(|(place, tables)| NamedTable {
@@ -310,8 +312,10 @@ impl PlanDraft {
         rows.iter_mut().for_each(|it| it.things = Vec::new());
         let mut groups = table.group_columns(&mut plan.candidates);
         let links = look_ups::take_links(&look_ups, &files, &mut groups);
-        let groups = (groups.into_iter()).flat_map(|it| split_by_role(it, &rows, &names));
-        let merged = name_columns(&mut files, groups.chain(links).collect());
+        let groups = (groups.into_iter()).flat_map(|it| split_off_own_ids(it, &files, &tables));
+        let groups = groups.flat_map(|it| split_by_role(it, &rows, &names));
+        let groups = groups.chain(links).collect();
+        let merged = name_columns(&mut files, groups);
         let mut entries = Vec::new();
         for target in files
             .iter_mut()
@@ -411,6 +415,28 @@ impl PlanDraft {
             )
             .collect()
     }
+}
+
+/// The names of the columns by which the plan's files look up a file with the shared key. They were
+/// among the names of that key.
+fn referring_names(plan: &MergePlan) -> impl Iterator<Item = &str> {
+    let prefix = &plan.settings.prefix;
+    let keyed = plan
+        .files
+        .iter()
+        .filter(|it| !it.shared_key(prefix).is_empty());
+    let links = BTreeSet::from_iter(keyed.flat_map(|it| it.place.link_predicates()));
+    let referring = plan
+        .files
+        .iter()
+        .filter(|it| it.shared_key(prefix).is_empty());
+    let columns = referring.flat_map(|it| &it.mapping.columns);
+    let linked = columns.filter(move |(_, rule)| {
+        rule.predicate
+            .as_deref()
+            .is_some_and(|it| links.contains(it))
+    });
+    linked.map(|(name, _)| name.as_str())
 }
 
 /// Whether two files have an id as their key, and most ids of the shorter one are in the other.

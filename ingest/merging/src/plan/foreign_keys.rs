@@ -3,6 +3,7 @@
 //!
 //! Values alone never prove a reference, since any two files may number their rows from 1.
 
+use super::drafting::DraftedFile;
 use crate::rows::source::SourceRows;
 use intake::{Table, is_id, is_same_name};
 use matching::SourceColumn;
@@ -97,7 +98,8 @@ impl<'a> PossibleReference<'a> {
 /// Lists the columns like `customer_id` whose values are mostly in another file's `id`. Those that
 /// are named after that file come first.
 ///
-/// Without a shared key, a file that repeats none of the ids may list the same things.
+/// Without a shared key, a file that repeats none of the ids may list the same things, unless it
+/// has ids of its own and no other column of the other file.
 pub(super) fn possible_references<'a>(
     files: &'a [NamedTable<'a>],
     has_shared_key: bool,
@@ -114,7 +116,7 @@ pub(super) fn possible_references<'a>(
                 {
                     let is_named = to.is_named_after(thing);
                     let has_own_things = from.unique_values(column).is_none()
-                        || has_shared_key && from.column("id").is_some();
+                        || from.column("id").is_some() && (has_shared_key || !from.resembles(to));
                     found.push(PossibleReference {
                         column,
                         from: &from.name,
@@ -172,6 +174,37 @@ pub(super) fn key_names(
     names.collect()
 }
 
+/// Takes each file's own `id` out of a group in which another column, like `customer_id`, is
+/// plainly meant for other things. Numbers from 1 agree by chance.
+pub(super) fn split_off_own_ids(
+    mut group: Vec<SourceColumn>,
+    files: &[DraftedFile],
+    tables: &[NamedTable<'_>],
+) -> Vec<Vec<SourceColumn>> {
+    let written = |column: &SourceColumn| {
+        let file = files.iter().find(|it| it.file.source() == column.source)?;
+        let claimed = file.columns.iter().find(|it| it.predicate == column.name)?;
+        Some((tables.get(file.number)?, letters(claimed.names.first()?)))
+    };
+    let members = Vec::from_iter(group.iter().filter_map(written));
+    let apart = group.extract_if(.., |column| {
+        written(column).is_some_and(|(own, name)| {
+            let is_for_others = |(holder, name): &(&NamedTable<'_>, String)| {
+                let thing = name.strip_suffix("id").filter(|it| !it.is_empty());
+                thing.is_some_and(|thing| {
+                    let is_other_kind =
+                        |it: &NamedTable<'_>| it.is_named_after(thing) && !it.resembles(own);
+                    !own.is_named_after(thing)
+                        && (own.has_id_of(holder) || tables.iter().any(is_other_kind))
+                })
+            };
+            name == "id" && members.iter().any(is_for_others)
+        })
+    });
+    let apart = Vec::from_iter(apart.map(|it| vec![it]));
+    [group].into_iter().chain(apart).collect()
+}
+
 /// Splits a group of matched columns by the roles of their files, unless it is the key that links
 /// them. The `created_at` of an order is not that of its customer.
 pub(super) fn split_by_role(
@@ -221,6 +254,22 @@ impl NamedTable<'_> {
                 || self.is_mostly_in(foreign, &target.values(id).collect());
             refers.then_some(foreign)
         })
+    }
+
+    /// Whether this file has a column that is named after the other, like `order_id`.
+    fn has_id_of(&self, other: &Self) -> bool {
+        let mut ids = self.table.columns.iter().filter(|it| is_id(it));
+        ids.any(|it| {
+            letters(it)
+                .strip_suffix("id")
+                .is_some_and(|it| !it.is_empty() && other.is_named_after(it))
+        })
+    }
+
+    /// Whether the files share the name of a column that is no id.
+    fn resembles(&self, other: &Self) -> bool {
+        let mut columns = self.table.columns.iter();
+        columns.any(|it| !is_id(it) && other.column(it).is_some())
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&str> {

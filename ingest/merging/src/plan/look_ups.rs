@@ -10,6 +10,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A file whose rows refer to those of another. Files are given by their indexes in the plan.
+#[derive(Clone)]
 pub(super) struct FileLookUp {
     pub(super) from: usize,
     pub(super) to: usize,
@@ -19,6 +20,7 @@ pub(super) struct FileLookUp {
 }
 
 /// A column that refers to another file, and the column of that file which has the same values.
+#[derive(Clone)]
 struct LinkedColumns {
     /// What the columns have in common with those of other look-ups that get the same predicate.
     label: String,
@@ -71,7 +73,67 @@ pub(super) fn find(
             }));
         }
     }
-    without_circles(found, files)
+    found.extend(of_other_parts(&found, &all));
+    without_clashes(without_circles(found, files), files)
+}
+
+/// The look-ups of the files that have the same columns as a looked-up one, as the customers of
+/// another region have. A bare `id` may be that of other things.
+fn of_other_parts(found: &[FileLookUp], all: &[SurveyedTable<'_>]) -> Vec<FileLookUp> {
+    let mut further = Vec::<FileLookUp>::new();
+    for look_up in found.iter().filter(|it| it.is_beside_key) {
+        let ([link], Some(target)) = (look_up.links.as_slice(), all.get(look_up.to)) else {
+            continue;
+        };
+        let [_, id] = &link.names;
+        for (to, part) in all.iter().enumerate().filter(|_| letters(id) != "id") {
+            let is_known = |it: &FileLookUp| (it.from, it.to) == (look_up.from, to);
+            if part.table.table.columns == target.table.table.columns
+                && part.drafted.is_new
+                && part.key.is_empty()
+                && part.table.unique_values(id).is_some()
+                && !found.iter().chain(&further).any(is_known)
+            {
+                further.push(FileLookUp {
+                    to,
+                    ..look_up.clone()
+                });
+            }
+        }
+    }
+    further
+}
+
+/// Leaves out the look-ups that would give one row two ids in one column.
+fn without_clashes(found: Vec<FileLookUp>, files: &[DraftedFile]) -> Vec<FileLookUp> {
+    // The plan may have one predicate for the ids of customers and of products.
+    let planned = |it: &FileLookUp| it.predicates(files.get(it.to).filter(|to| !to.is_new)?);
+    let shares_predicate = |one: &FileLookUp, other: &FileLookUp| {
+        one.from == other.from
+            && one.label() != other.label()
+            && planned(one).is_some_and(|it| Some(it) == planned(other))
+    };
+    // Both an order's customer and its product may have a country. The earlier file looks it up.
+    let meet_in_a_row = |one: usize, other: usize| {
+        found.iter().filter(|it| it.to == one).any(|first| {
+            let mut beside = found.iter().filter(|it| it.from == first.from);
+            beside.any(|it| it.to == other && it.label() != first.label())
+        })
+    };
+    let is_looked_up_by = |to, from| found.iter().any(|it| (it.from, it.to) == (from, to));
+    let comes_second = |one: &FileLookUp, other: &FileLookUp| {
+        one.to == other.to
+            && other.from < one.from
+            && !is_looked_up_by(other.from, one.from)
+            && !is_looked_up_by(one.from, other.from)
+            && meet_in_a_row(one.from, other.from)
+    };
+    let clashes = |one| {
+        found
+            .iter()
+            .any(|it| shares_predicate(one, it) || comes_second(one, it))
+    };
+    found.iter().filter(|it| !clashes(it)).cloned().collect()
 }
 
 /// Leaves out the look-ups that would close a circle, as that of a department's manager does if

@@ -193,7 +193,8 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
         self.kept.extend(id.map(|id| ((place, id), row.subject())));
     }
 
-    /// Whether `row` has a cell in a column of `file` that none of its known files has.
+    /// Whether `row` has a cell in a column of `file` that none of its known files has. An id by
+    /// which `file` is looked up may only refer to it.
     fn has_column_only_of(&self, row: &Row, file: &SourceRows) -> bool {
         let MatchedRows { files, columns, .. } = self.matched;
         let known = self.files_of(row.subject()).into_iter();
@@ -203,7 +204,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
                 .flat_map(|it| &it.predicates)
                 .map(|it| columns.root(it)),
         );
-        let mut own = (file.predicates.iter()).filter(|it| !known.contains(columns.root(it)));
+        let mut own = (file.passed_predicates()).filter(|it| !known.contains(columns.root(it)));
         !known.is_empty() && own.any(|it| self.text(row, it).is_some())
     }
 

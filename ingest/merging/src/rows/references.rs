@@ -117,6 +117,9 @@ impl PlannedLookUps {
                         ids: ids(file.things.iter(), predicates, Some(&decided)).collect(),
                         order: None,
                     });
+                } else if target.is_keyed && file.is_keyed {
+                    // Its rows are those of the target, also where that lacks their key.
+                    role.kind = role.kind.or(kind);
                 }
             }
             this.notes.extend(spell_out_days(&mut sides));
