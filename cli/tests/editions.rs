@@ -229,6 +229,47 @@ fn a_withdrawn_edition_prunes_nothing_and_its_import_says_that_it_does_not_count
 }
 
 #[test]
+fn withdrawing_the_latest_edition_gives_the_table_of_the_one_before() {
+    for (is_dated, flags) in [
+        (true, "--prune"),
+        (false, "--prune"),
+        (true, "--prune --whole"),
+        (true, "--whole"),
+        (true, "--add"),
+    ] {
+        let atlas = NodeFolder::start();
+        let sources = [1, 2, 3].map(|it| {
+            let date = format!("timestamp = 202{it}-01-01\n");
+            format!(
+                "[A{it}]\nauthor = 'Atlas'\n{}",
+                if is_dated { &date } else { "" }
+            )
+        });
+        atlas.write("sources.toml", &sources.concat());
+        let import = |source: &str, rows: &str| {
+            atlas.write(
+                "towns.csv",
+                &format!("Town,area\n{}\n", rows.replace(' ', "\n")),
+            );
+            atlas.run(&format!(
+                "import towns.csv --subject t://{{Town}} --sources sources.toml --source {source}"
+            ));
+            atlas.prints("show table --prefix t://")
+        };
+        import("A1", "Ash,1 Elm,5 Oak,7");
+        let before = import("A2", "Ash,2 Elm,5 Oak,7");
+        import(&format!("A3 {flags}"), "Ash,2 Elm,5 Yew,9");
+        let latest = &winning_claim(&atlas, "t://Yew area")["source_hash"];
+        atlas.run(&format!("retract {} --key Atlas", latest.as_str().unwrap()));
+        assert_eq!(
+            atlas.prints("show table --prefix t://"),
+            before,
+            "{is_dated} {flags}"
+        );
+    }
+}
+
+#[test]
 fn confirmed_claims_rest_on_the_source_of_their_edition() {
     let atlas = NodeFolder::start();
     let editions = [("Old", "1970-01-11"), ("New", "1970-01-31")];
@@ -872,5 +913,7 @@ fn a_value_that_is_added_under_an_alias_joins_those_of_its_row() {
         assert_eq!(import("2,blue", &add), "blue red");
         assert_eq!(import("3,pink", &add), "blue pink red");
         assert_eq!(import("1,green", ""), "green");
+        assert_eq!(import("1,one\n2,two", ""), "one two");
+        assert_eq!(import("2,three", &add), "one three two");
     }
 }

@@ -191,7 +191,15 @@ impl<'s> SourceEditions<'s> {
                 && own.edition() >= last_ended
                 && !restated.contains(&own.signed)
                 && outdating.get(&period(own)) > Some(&own.signed);
-            let is_dropped = undo.is_none() && is_earlier && !is_outdated;
+            // The lens says of a claim that its source is withdrawn.
+            let mut is_withdrawn = |id| self.is_withdrawn(id, std::slice::from_ref(own));
+            let is_dropped = undo.is_none()
+                && is_earlier
+                && !is_outdated
+                && !own
+                    .edition()
+                    .filter(|it| Some(*it) > cell.holder_id())
+                    .is_some_and(&mut is_withdrawn);
             let reason = undo.map(ExclusionReason::Retracted);
             let reason = reason.or(is_dropped.then_some(ExclusionReason::Dropped));
             (question.effects.excluded).extend(reason.map(|it| (own.claim.id, it)));
@@ -238,10 +246,9 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         self.state.holder.map(|it| it.id)
     }
 
-    /// Whether the cell has only values that imports have added.
-    fn only_adds(&self) -> bool {
-        let adds = |it: &SourceClaim<'_>| it.mark.is_some_and(|it| it.role == ClaimRole::Adds);
-        !self.state.held.is_empty() && self.held().all(adds)
+    /// Whether the cell has values that an import has added.
+    fn has_additions(&self) -> bool {
+        self.held().any(SourceClaim::is_added)
     }
 
     /// Whether an earlier edition holds this cell than the `other`, which is for the same period.
@@ -298,15 +305,17 @@ fn timestamps(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<Option<Timestamp>> {
     let mut timestamps = Vec::from_iter(all.map(|(at, cell)| of_statement(at, cell)));
     // Added values join the statement that the source had made under an alias of their cell.
     let mut adding = overlapping.clone();
-    adding.retain(|at| cells.get(*at).is_some_and(DecidedCell::only_adds));
+    adding.retain(|at| cells.get(*at).is_some_and(DecidedCell::has_additions));
     adding.sort_by_key(|at| cells.get(*at).and_then(DecidedCell::holder_id));
     for at in adding {
         let earlier = overlapping.iter().filter_map(|other| {
             let cell = cells.get(*other).filter(|it| it.precedes(cells.get(at)))?;
             timestamps.get(*other).copied()?.or(cell.latest_held())
         });
+        let stated = cells.get(at).into_iter().flat_map(DecidedCell::held);
+        let stated = stated.filter(|it| !it.is_added()).map(|it| it.signed).max();
         if let Some((joined, own)) = earlier.max().zip(timestamps.get_mut(at)) {
-            *own = Some(joined);
+            *own = stated.max(Some(joined));
         }
     }
     timestamps

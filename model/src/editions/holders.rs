@@ -7,6 +7,8 @@
 //! An edition's claims may be missing: erased, left out of an export, or signed by a key that no
 //! longer counts. The edition has then still signed in the cell, and holds nothing there.
 //!
+//! An edition whose claims in a cell cite a withdrawn source does not decide that cell.
+//!
 //! A **loose** claim names no edition. If an edition adopts it, it counts as the work of an edition
 //! before all others.
 
@@ -98,11 +100,12 @@ pub(super) struct CellClaims<'c, 's, 'a> {
     missing: &'c [EditionId],
 }
 
-/// The editions after `after` and before `before`.
+/// The editions after `after` and before `before`, without the `skipped` ones, which descend.
 #[derive(Clone, Copy)]
-struct EditionRange {
+struct EditionRange<'r> {
     after: Option<EditionId>,
     before: Option<EditionId>,
+    skipped: &'r [EditionId],
 }
 
 impl<'a> SourceClaim<'a> {
@@ -151,6 +154,11 @@ impl<'a> SourceClaim<'a> {
     /// The edition that the claim names.
     pub fn edition(&self) -> Option<EditionId> {
         self.mark.map(|it| it.edition)
+    }
+
+    /// Whether an import has added the claim to those of its cell.
+    pub(super) fn is_added(&self) -> bool {
+        self.mark.is_some_and(|it| it.role == ClaimRole::Adds)
     }
 
     /// The signed timestamp, capped as for a lens.
@@ -204,7 +212,22 @@ impl<'s> SourceEditions<'s> {
     /// Whether an edition that signed `own` in a cell decides it, unless a later one does.
     pub(super) fn stands(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
         let is_barred = own.is_empty() && self.lineage.barred(id).is_some();
-        own.iter().any(|it| it.is_relied_on) || (!is_barred && self.undo_of(id).is_none())
+        own.iter().any(|it| it.is_relied_on)
+            || (!is_barred && self.undo_of(id).is_none() && !self.is_withdrawn(id, own))
+    }
+
+    /// Whether all claims that an edition signed in a cell cite a withdrawn source. If they are
+    /// missing, the source that the edition names decides.
+    pub(super) fn is_withdrawn(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
+        let Some(import) = self.lineage.import(id) else {
+            return false;
+        };
+        let named = own
+            .is_empty()
+            .then(|| self.lineage.find(id)?.edition.source_hash);
+        let cited = (own.iter()).map(|it| it.archive.source_hash.as_ref().map(RecordId::from));
+        let mut sources = cited.chain(named);
+        sources.all(|source| source.is_some() && (self.withdrawal)(import, source).is_some())
     }
 
     /// Replays the editions in force on one cell, from the latest back.
@@ -212,16 +235,19 @@ impl<'s> SourceEditions<'s> {
         let mut state = CellState::default();
         let mut signers = cell.signers();
         let mut before = None;
+        // An edition that has signed in the cell and does not stand there must not keep it either.
+        let mut skipped = Vec::new();
         loop {
             let signer = signers.find(|(mark, own)| {
-                self.stands(
-                    mark.edition,
-                    cell.claims.get(own.clone()).unwrap_or_default(),
-                )
+                let own = cell.claims.get(own.clone()).unwrap_or_default();
+                let stands = self.stands(mark.edition, own);
+                skipped.extend((!stands).then_some(mark.edition));
+                stands
             });
             let mut range = EditionRange {
                 after: signer.as_ref().map(|(mark, _)| mark.edition),
                 before,
+                skipped: &skipped,
             };
             let keeper = self.keeper(cell, range);
             range.after = range.after.max(keeper.as_ref().map(|(it, _)| it.id));
@@ -271,7 +297,7 @@ impl<'s> SourceEditions<'s> {
     fn keeper(
         &mut self,
         cell: CellClaims<'_, 's, '_>,
-        mut range: EditionRange,
+        mut range: EditionRange<'_>,
     ) -> Option<(&'s CompleteEdition, Vec<usize>)> {
         let mut latest = None;
         let listing = cell.listing(CellList::Kept);
@@ -300,7 +326,7 @@ impl<'s> SourceEditions<'s> {
     fn pruner(
         &mut self,
         cell: CellClaims<'_, 's, '_>,
-        range: EditionRange,
+        range: EditionRange<'_>,
     ) -> Option<&'s CompleteEdition> {
         let listing = cell.listing(CellList::Ended);
         let listed = (listing.filter(|it| range.contains(it.id))).find(|it| self.is_in_force(it));
@@ -311,7 +337,11 @@ impl<'s> SourceEditions<'s> {
     }
 
     /// The latest edition in force among those at the ascending indices `group`.
-    fn latest_of(&mut self, group: &[usize], range: EditionRange) -> Option<&'s CompleteEdition> {
+    fn latest_of(
+        &mut self,
+        group: &[usize],
+        range: EditionRange<'_>,
+    ) -> Option<&'s CompleteEdition> {
         let all = self.lineage.complete();
         let editions = group.iter().rev().filter_map(|at| all.get(*at));
         let editions = editions.take_while(|it| Some(it.id) > range.after);
@@ -508,7 +538,7 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
                 .filter_map(|at| Some((*at, self.claims.get(*at)?)));
             let new = own.clone().filter(|(_, it)| !added.contains(&value(it)));
             distinct.extend(new.map(|(at, _)| at));
-            let adding = own.filter(|(_, it)| it.mark.is_some_and(|it| it.role == ClaimRole::Adds));
+            let adding = own.filter(|(_, it)| it.is_added());
             added.extend(adding.map(|(_, it)| value(it)));
         }
         distinct.sort_unstable();
@@ -524,9 +554,11 @@ fn latest_statement<'c, 'a: 'c>(
     stated.map(|it| it.signed).max()
 }
 
-impl EditionRange {
+impl EditionRange<'_> {
     fn contains(self, id: EditionId) -> bool {
-        Some(id) > self.after && self.before.is_none_or(|before| id < before)
+        Some(id) > self.after
+            && self.before.is_none_or(|before| id < before)
+            && self.skipped.binary_search_by(|it| id.cmp(it)).is_err()
     }
 }
 

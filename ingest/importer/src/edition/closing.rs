@@ -175,7 +175,8 @@ impl ComparedSource {
         let only_prunes = !keeps && terms.prune.is_some() && !self.dropped.is_empty();
         let is_named = match self.extent.dating() {
             EditionDating::Dated(_) => self.changes_source || only_prunes,
-            EditionDating::Undated | EditionDating::PerClaim => false,
+            EditionDating::Undated => only_prunes && !self.extent.has_other_sources,
+            EditionDating::PerClaim => false,
         };
         self.extent.origin.filter(|_| is_named)?.source
     }
