@@ -534,6 +534,32 @@ fn an_erased_value_stays_out_under_a_new_key_of_its_sources_name() {
 }
 
 #[test]
+fn a_copy_takes_no_erased_claim_or_source_back_from_an_older_export() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    let lines = ["assert p://ada phone secret", "record add source Byron"];
+    let ids = lines.map(|it| node.json(it)["id"].as_str().unwrap().to_owned());
+    let older = node.prints("record export");
+    for id in ids {
+        node.run(&format!("record erase {id} --yes"));
+    }
+    let copy = copy_of(&node, "");
+    copy.write("older.ndjson", &older);
+    copy.output("import older.ndjson");
+    let export = copy.prints("record export");
+    assert!(!export.contains("secret") && !export.contains("Byron"));
+}
+
+#[test]
+fn an_import_counts_the_answers_of_a_joined_row_once() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("alias add p://bob p://ada");
+    let said = import(&node, "ada,a bob,b", "");
+    assert!(said.contains("1 answer changed: 1 new"), "{said}");
+}
+
+#[test]
 fn an_erased_source_still_caps_the_tier_of_its_claims() {
     let node = NodeFolder::start();
     for name in ["ann", "bob"] {
@@ -571,10 +597,14 @@ fn an_erased_import_is_refused_under_a_new_key_once_its_source_has_no_name() {
     node.run("record erase --import staff-1 --yes");
     node.run(&format!("record erase {source} --yes"));
     std::fs::remove_dir_all(node.folder.path().join("keys")).unwrap();
-    for _ in 0..2 {
-        assert!(node.warns(IMPORT).contains("--allow-erased=import"));
-        assert!(!node.prints("record export").contains("secret"));
+    node.write("renamed.csv", "id,phone\nada,secret\n");
+    for file in ["staff", "renamed"] {
+        let said = node.warns(&IMPORT.replace("staff", file));
+        assert!(said.contains("--allow-erased=import"), "{said}");
+        let export = node.prints("record export");
+        assert!(!export.contains("secret") && !export.contains("Shop"));
     }
+    node.run("import staff.csv --subject other://{id} --header 1 --source Other");
     import(&node, "ada,a", "--allow-erased=import");
     assert_eq!(table(&node), "ada,a");
 }

@@ -1,7 +1,7 @@
 //! Counts the answers on an import's subjects that changed while it ran.
 
 use crate::edition::narrow_prefix;
-use api_types::answer::{ChangeCounts, CountedChanges};
+use api_types::answer::{Aliases, ChangeCounts, CountedChanges};
 use common::text::{counted, grouped};
 use model::Stamp;
 use std::collections::BTreeSet;
@@ -44,6 +44,12 @@ pub(super) fn cluster_time(client: &NodeClient) -> Option<Stamp> {
     nothing.ok()?.meta.as_of.parse().ok()
 }
 
+fn has_aliases(client: &NodeClient) -> bool {
+    let reply = client.get("/v1/aliases", &[("limit", "1".to_owned())]);
+    let page = reply.ok().and_then(|it| it.parsed::<Aliases>().ok());
+    page.is_some_and(|it| !it.aliases.is_empty())
+}
+
 impl ImportedSubjects {
     pub(super) fn note(&mut self, subject: &str) {
         narrow_prefix(&mut self.prefix, subject);
@@ -69,7 +75,9 @@ impl ImportedSubjects {
     ) -> Option<ChangedAnswers> {
         let deadline = elapsed() + elapsed().max(TIME_MIN);
         let prefix = self.prefix.clone()?;
-        let parts = match self.first.len() <= SUBJECTS_MAX && !self.reach_further {
+        // The count for a subject is that of its whole row, which another subject may share.
+        let are_few = self.first.len() <= SUBJECTS_MAX && !self.reach_further;
+        let parts = match are_few && (self.first.len() == 1 || !has_aliases(client)) {
             true => Vec::from_iter(self.first.iter().map(|it| Some(("subject", it.clone())))),
             false => vec![Some(("prefix", prefix)).filter(|(_, it)| !it.is_empty())],
         };

@@ -44,6 +44,8 @@ pub(crate) struct SourceKey {
     pub(crate) has_other_keys: bool,
     /// False only if the identity certainly has no stored claims.
     pub(crate) has_past: bool,
+    /// Whether a source of this name has lost it, and so may be this one under an earlier key.
+    pub(crate) may_be_renewed: bool,
 }
 
 /// Returns the key of the source `name`, and creates it if the source is new.
@@ -59,15 +61,24 @@ pub(crate) fn source_key(
     choice: &IdentityChoice,
     progress: &SharedProgress,
 ) -> Result<SourceKey, CommandFailure> {
-    let own = choice.check(client, keys, name, progress)?;
+    let CheckedName { own, was_ended } = choice.check(client, keys, name, progress)?;
     let identity = own.as_ref().and_then(|own| AgentId::from_hex(&own.id));
     let key = keys.key_of(name)?;
     Ok(SourceKey {
         identity: identity.unwrap_or_else(|| key.agent_id()),
         has_other_keys: own.is_some_and(|own| own.keys.len() > 1),
         has_past: !keys.is_new(key.agent_id()),
+        may_be_renewed: was_ended,
         key,
     })
+}
+
+/// What the node knows of a name that the key folder may use.
+struct CheckedName {
+    /// The identity of the folder's key for the name.
+    own: Option<ShownIdentity>,
+    /// Whether a source record with the name was erased or withdrawn.
+    was_ended: bool,
 }
 
 impl IdentityChoice {
@@ -89,14 +100,13 @@ impl IdentityChoice {
         })
     }
 
-    /// Checks one name, and returns the identity of its key if the node knows that.
     fn check(
         &self,
         client: &NodeClient,
         keys: &mut KeyFolder,
         name: &str,
         progress: &SharedProgress,
-    ) -> Result<Option<ShownIdentity>, CommandFailure> {
+    ) -> Result<CheckedName, CommandFailure> {
         let key = keys.existing(name)?.map(|key| key.agent_id());
         let found = lock(&self.known).about(client, name, key, progress)?;
         let own = key.and_then(|key| with_key(&found.identities, key));
@@ -122,7 +132,10 @@ impl IdentityChoice {
         if !has_name && !self.namesake && refusal.holders().next().is_some() {
             return Err(refusal.of_unknown_key());
         }
-        Ok(own.cloned())
+        Ok(CheckedName {
+            own: own.cloned(),
+            was_ended: found.name_was_ended,
+        })
     }
 }
 

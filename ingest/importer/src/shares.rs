@@ -34,8 +34,8 @@ pub(crate) struct ImportShares {
     input: Option<ContentDigest>,
     began: Timestamp,
     has_begun: bool,
-    /// The erased files that a source with a new key must not repeat.
-    erased: ErasedFiles,
+    /// Whether an import is erased whose source has lost its name.
+    has_nameless_erased: bool,
     shares: BTreeMap<AgentId, SourceShare>,
 }
 
@@ -45,6 +45,8 @@ pub(crate) struct SourceShare {
     pub key: Arc<NamedKey>,
     /// Whether the source may have claims from before this import.
     pub has_past: bool,
+    /// Whether the source may be that of an erased import, under a new key.
+    pub may_repeat_erased: bool,
     /// The latest edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
     pub erased: ErasedFiles,
@@ -82,7 +84,7 @@ impl ImportShares {
             input,
             began: now,
             has_begun: false,
-            erased: next.erased,
+            has_nameless_erased: next.has_nameless_erased,
             shares: BTreeMap::new(),
         })
     }
@@ -99,10 +101,7 @@ impl ImportShares {
             ..
         } = match source.has_past && self.takes_editions {
             true => next_import(&self.client, &self.stem, Some(source.identity))?,
-            false => NextImport {
-                erased: self.erased.clone(),
-                ..NextImport::default()
-            },
+            false => NextImport::default(),
         };
         // Undone imports do not count, so a stolen key cannot use the numbers up.
         let standing = latest
@@ -121,8 +120,10 @@ impl ImportShares {
         }
         let mut share = SourceShare {
             key: Arc::clone(&source.key),
-            // A file that may be refused must be read to its end before any claim is sent.
-            has_past: source.has_past || !erased.tables.is_empty(),
+            has_past: source.has_past,
+            may_repeat_erased: source.may_be_renewed
+                && tables.is_empty()
+                && self.has_nameless_erased,
             tables,
             erased,
             latest_import: latest.as_ref().map(|it| it.id.clone()),

@@ -23,7 +23,7 @@ use model::record::{CellKey, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
@@ -101,11 +101,16 @@ impl Erasures {
         for (note, since) in notes {
             self.note_since(note, since).await?;
         }
-        let is_imported = claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some();
-        let of_value = is_imported.then(|| value_note(signer(erasure.erased), claim));
-        let for_older_nodes = erased_claim_note(claim).filter(|_| !self.has_rules());
-        let by_name = self.named_value_note(claim).await;
-        for hash in of_value.into_iter().chain(by_name).chain(for_older_nodes) {
+        let mut hashes = vec![value_note(signer(erasure.erased), claim)];
+        hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
+        // An edition may have confirmed the claim under another source.
+        let sources = [claim, &erasure.erased.assertion].map(|it| it.source_hash);
+        for source in BTreeSet::from_iter(sources.into_iter().flatten()) {
+            let cited = find_record(&self.gatherer, source, None).await.ok();
+            let name = cited.as_ref().and_then(|it| name_of(it.envelope.body()));
+            hashes.push(named_value_note(name, claim));
+        }
+        for hash in hashes {
             self.note(ErasureNote::Hash(hash)).await?;
         }
         for copy in erasure.copies() {
@@ -118,16 +123,6 @@ impl Erasures {
             same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
             are_unread: false,
         })
-    }
-
-    /// The note that keeps the value of `claim` out under a new key of the source that it cites.
-    async fn named_value_note(&self, claim: &Assertion) -> Option<RecordId> {
-        let cited = find_record(&self.gatherer, claim.source_hash?, None).await;
-        let name = cited
-            .as_ref()
-            .ok()
-            .and_then(|it| name_of(it.envelope.body()));
-        Some(named_value_note(name, claim))
     }
 
     /// Reads all claims on the question of `claim`, with the lens's verdict on each.

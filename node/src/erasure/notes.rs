@@ -166,7 +166,12 @@ fn refusal_of(
     if let Some(subject) = named_subjects(body).find(|it| notes.has_subject(it.as_str())) {
         return Some(SubmitError::ErasedSubject(subject));
     }
-    repeats_erased_value(body.assertion()?, notes, sources).then_some(SubmitError::Erased)
+    // A copy of a cluster has its notes, but not the tombstones of its records.
+    let is_erased = match name_of(body) {
+        Some(_) => notes.tier_of(id_of(&canonical_bytes(body))).is_some(),
+        None => repeats_erased_value(body.assertion()?, notes, sources),
+    };
+    is_erased.then_some(SubmitError::Erased)
 }
 
 /// Whether the claim's value was erased in its cell, under its source's name or under any key that

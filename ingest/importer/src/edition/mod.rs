@@ -191,6 +191,12 @@ impl FileEdition {
         is_compared: bool,
         shares: &ImportShares,
     ) -> Result<bool, CommandFailure> {
+        // The claims of a new key are sent at once, so its file must be refused before the first.
+        if !self.sources.contains_key(&identity)
+            && shares.get(identity).is_some_and(|it| it.may_repeat_erased)
+        {
+            self.must_allow("an import whose source may have had this name")?;
+        }
         let claim = &read.assertion;
         let archive = ClaimArchive::of(claim);
         let cell = cell_of(archive.claim());
@@ -272,12 +278,17 @@ impl FileEdition {
             let other = tables.first().filter(|_| is_guessed).map(String::as_str);
             Some(format!("an import of the table {}", own.or(other)?))
         });
-        match reason.filter(|_| self.options.allow_erased.is_none()) {
-            Some(what) => Err(CommandFailure::Refused(harmless(&format!(
+        reason.map_or(Ok(()), |it| self.must_allow(&it))
+    }
+
+    /// Refuses the file, since `what` is erased, unless the user has allowed that.
+    fn must_allow(&self, what: &str) -> Result<(), CommandFailure> {
+        match self.options.allow_erased {
+            Some(_) => Ok(()),
+            None => Err(CommandFailure::Refused(harmless(&format!(
                 "an operator has erased {what}: make sure that this file does not have the erased \
                  data, and add --allow-erased=import"
             )))),
-            None => Ok(()),
         }
     }
 

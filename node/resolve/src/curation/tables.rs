@@ -84,30 +84,26 @@ pub fn erased_files_of(
     Ok(files)
 }
 
-/// Like [`erased_files_of`], for a source without tables. It may be a new key of any source that
-/// has lost its name, so it takes on the erased tables of those among `importers`.
-pub fn erased_tables_of_nameless(
+/// Whether any of the `importers` has an erased import, and has lost its name.
+pub fn has_nameless_erased(
     view: GlobalView<'_>,
-    importers: impl Iterator<Item = AgentId>,
-    visible: impl Fn(&BTreeSet<Subject>) -> bool,
-) -> Result<Vec<String>, ContextError> {
+    importers: Vec<AgentId>,
+) -> Result<bool, ContextError> {
     let names = NameView {
         reader: view.reader,
         standing: view.standing,
         as_of: view.as_of,
     };
-    let mut tables = Vec::new();
     for key in importers {
-        let identity = view.standing.identities.identity(key);
         if view
             .reader
             .erasure_notes(|notes| notes.has_erased_import(key))
             && !names.has_name(key)?
         {
-            tables.extend(erased_files_of(view, identity, &visible)?.tables);
+            return Ok(true);
         }
     }
-    Ok(tables)
+    Ok(false)
 }
 
 /// The notes by which imports recognise the file of an `edition` by `signer` once it is erased.

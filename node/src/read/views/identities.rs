@@ -2,6 +2,7 @@
 
 use crate::read::view::ReadView;
 use api::database::{IdentityPage, IdentityPlan, ListedIdentity, ReadError, TitledSource};
+use model::erasure::name_note;
 use model::identities::KnownLink;
 use model::record::SourceClass;
 use model::{AgentId, Stamp, Timestamp};
@@ -79,10 +80,12 @@ fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::
     }
     sources.sort_unstable_by_key(StoredRecord::id);
     sources.dedup_by_key(|source| source.id());
+    let is_erased = |name: &str| view.reader.erasure_notes(|it| it.has_hash(name_note(name)));
+    page.name_was_ended = plan.name.as_deref().is_some_and(is_erased);
     for record in &sources {
-        if let Some(source) = record.source()
-            && view.counts(record)?
-        {
+        let counts = view.counts(record)?;
+        page.name_was_ended |= titled.is_some() && !counts;
+        if let Some(source) = record.source().filter(|_| counts) {
             for signer in record.agents() {
                 let own = found.entry(identities.identity(signer)).or_default();
                 own.push(TitledSource {

@@ -16,9 +16,7 @@ use model::{AgentId, RecordId, Stamp};
 use resolve::curation::GlobalView;
 use resolve::curation::editions::EditionLookup;
 use resolve::curation::imports::{EndingKind, ImportRegister, KnownShare};
-use resolve::curation::tables::{
-    SourceTable, erased_files_of, erased_tables_of_nameless, tables_of,
-};
+use resolve::curation::tables::{SourceTable, erased_files_of, has_nameless_erased, tables_of};
 use resolve::error::ContextError;
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -93,12 +91,10 @@ pub(crate) async fn next_import(
                 Ok(tables.iter().map(|it| table_head(it, register)).collect())
             })?;
             next.erased = erased_files_of(view, identity, |it| within.contains_table(it))?;
-        }
-        if next.tables.is_empty() && reader.erasure_notes(ErasureNotes::has_sources) {
+        } else if reader.erasure_notes(ErasureNotes::has_sources) {
             let importers = |it: &ImportRegister| Ok(Vec::from_iter(it.latest.keys().copied()));
-            let importers = caches.imports.read(reader, importers)?.into_iter();
-            let tables = erased_tables_of_nameless(view, importers, |it| within.contains_table(it));
-            next.erased.tables.extend(tables?);
+            next.has_nameless_erased =
+                has_nameless_erased(view, caches.imports.read(reader, importers)?)?;
         }
         Ok(next)
     });
