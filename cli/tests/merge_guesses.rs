@@ -463,6 +463,7 @@ fn a_season_ends_in_every_file_where_one_file_shows_that_it_does() {
     }
     for (first, second, periods) in [
         ("2019/20", "2020/21", "2019/20 2020/21"),
+        ("2009/10,5\nA,2010/11", "2010-11", "2009/10 2010/11 2010-11"),
         (
             "2010/11,5\nA,2011/12,6\nA,2012/13",
             "2010/11",

@@ -402,3 +402,45 @@ fn the_country_of_a_customer_does_not_hide_that_of_a_product() {
     let node = merged(&files, "");
     assert_eq!(row(&node, "orders/O1"), "O1,C1,P1,Acme,K1,Nail,K2,Peru");
 }
+
+#[test]
+fn an_item_shows_the_customer_of_its_order_although_the_plan_calls_all_ids_alike() {
+    let items = "id,order_id,sku\n1,6,bolt\n2,6,nut\n3,1,saw\n4,1,glue\n5,4,nail\n";
+    let node = merged(
+        &[("customers.csv", NUMBERED_CUSTOMERS), ("items.csv", items)],
+        "",
+    );
+    node.write("orders.csv", NUMBERED_ORDERS);
+    node.run("merge merged.toml orders.csv");
+    let seen = orders(&node, &["sku", "name"]);
+    assert_eq!(seen, "bolt Cy, glue Ben, nail Ada, nut Cy, saw Ben");
+}
+
+#[test]
+fn a_list_with_its_own_ids_and_the_same_names_lists_the_same_things() {
+    let files = [
+        (
+            "customers.csv",
+            "id,name,city\n1,Acme,Oslo\n2,Borealis,Rome\n3,Cobalt,Lima\n4,Delta,Bern\n",
+        ),
+        (
+            "billing.csv",
+            "id,customer_id,company,town\n7,1,Acme,Oslo\n8,2,Borealis,Rome\n9,3,Cobalt,Quito\n6,4,Delta,Bern\n",
+        ),
+    ];
+    let done = merged(&files, "").json("merge");
+    assert_eq!(done["table"]["contested"]["city"], 1, "{done}");
+}
+
+#[test]
+fn more_customers_that_are_added_to_a_plan_are_looked_up_too() {
+    let files = [
+        ("customers.csv", "id,name\n1,Ada\n2,Ben\n"),
+        ("orders.csv", NUMBERED_ORDERS),
+    ];
+    let node = merged(&files, "--on id,customer_id");
+    node.write("south.csv", "id,name\n3,Cy\n4,Di\n");
+    node.run("merge merged.toml south.csv");
+    let seen = orders(&node, &["total", "name"]);
+    assert_eq!(seen, "100 Ben, 200 Ben, 300 Ada, 400 Ada, 500 Cy, 600 Cy");
+}

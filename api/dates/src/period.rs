@@ -63,9 +63,14 @@ impl PeriodStyle {
         let centuries: BTreeSet<_> = centuries
             .filter(|year| year % 100 == 0 && *year > 0)
             .collect();
+        // Months do not all have the number of their next year, as 2009/10 and 2010/11 do.
+        let are_seasons = texts
+            .iter()
+            .all(|it| it.contains('/') && split_years(it).is_some())
+            && texts.iter().any(|it| Some(it) != texts.first());
         let style = Self {
             order,
-            has_split_years: texts.iter().any(is_no_month),
+            has_split_years: are_seasons || texts.iter().any(is_no_month),
             shares_ends: false,
             has_early_years: centuries.len() > 1 && texts.iter().any(|text| year(text).is_some()),
         };

@@ -57,7 +57,7 @@ impl ClaimPeriod {
 pub struct TableRanges {
     /// Those that the table itself shows to be ranges.
     pub certain: Vec<Period>,
-    /// All periods, if each can be read as a range, as `2010/11` can.
+    /// All periods, if each can be read as a range, as `2010/11` can. `2010-11` is a month.
     pub possible: Vec<Period>,
     /// Whether the table itself shows that its ranges end there.
     pub shares_ends: bool,
@@ -97,7 +97,9 @@ impl Mapping {
         };
         TableRanges {
             certain: read(style.has_split_years).flatten().collect(),
-            possible: read(true).collect::<Option<_>>().unwrap_or_default(),
+            possible: (read(true).collect::<Option<_>>())
+                .filter(|_| texts.iter().all(|it| it.contains('/')))
+                .unwrap_or_default(),
             shares_ends: style.shares_ends,
         }
     }

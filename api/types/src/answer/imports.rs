@@ -16,10 +16,6 @@ pub struct NextImport {
     pub latest: Option<LatestImport>,
     /// The latest standing edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
-    /// Whether an import is erased whose source has lost its name, so that its next import may come
-    /// with a new key. It is set only if the request names no source.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_nameless_erased: bool,
     /// The files that may have the values of an erased import.
     #[serde(default, skip_serializing_if = "ErasedFiles::is_empty")]
     pub erased: ErasedFiles,

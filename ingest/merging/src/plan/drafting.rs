@@ -295,11 +295,16 @@ impl PlanDraft {
                 names.note_looked_up(look_up.label());
             }
         }
-        look_ups::note_planned(&files, &look_ups, &mut names);
+        look_ups::note_planned(&files, &look_ups, prefix, &mut names);
         if !shared_key.is_empty() && !look_ups.is_empty() {
             files.clear();
             files = survey_files(plan, new, &names)?;
         }
+        let inherited = Vec::from_iter(files.iter().zip(&names).map(|(file, names)| {
+            let mut planned = files.iter();
+            let target = planned.find(|it| look_ups::adds_rows_to(file, it, prefix, names))?;
+            target.file.place.looked_up_by.clone()
+        }));
         let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(settings)));
         let has_shared_ids = has_shared_ids(&files, &rows);
         if settings.formats_by_value {
@@ -323,6 +328,7 @@ impl PlanDraft {
         {
             let mut own = look_ups.iter().filter(|it| it.to == target.number);
             let predicates = own.find_map(|it| it.predicates(target));
+            let predicates = predicates.or_else(|| inherited.get(target.number)?.clone());
             let planned = predicates.as_ref().filter(|_| !target.is_new);
             entries.extend(planned.map(|it| target.entry(&["looked_up_by"], it)));
             target.file.place.looked_up_by = predicates;

@@ -99,7 +99,7 @@ impl<'a> PossibleReference<'a> {
 /// are named after that file come first.
 ///
 /// Without a shared key, a file that repeats none of the ids may list the same things, unless it
-/// has ids of its own and no other column of the other file.
+/// has ids of its own and does not resemble the other file.
 pub(super) fn possible_references<'a>(
     files: &'a [NamedTable<'a>],
     has_shared_key: bool,
@@ -266,10 +266,19 @@ impl NamedTable<'_> {
         })
     }
 
-    /// Whether the files share the name of a column that is no id.
+    /// Whether the files share, outside of their ids, the name of a column or several texts.
     fn resembles(&self, other: &Self) -> bool {
-        let mut columns = self.table.columns.iter();
-        columns.any(|it| !is_id(it) && other.column(it).is_some())
+        let texts = |file: &Self| {
+            let values = file.plain_columns().flat_map(|it| file.values(it));
+            BTreeSet::from_iter(values.filter(|it| it.contains(char::is_alphabetic)))
+        };
+        self.plain_columns().any(|it| other.column(it).is_some())
+            || texts(self).intersection(&texts(other)).count() > 1
+    }
+
+    fn plain_columns(&self) -> impl Iterator<Item = &str> {
+        let columns = self.table.columns.iter().map(|it| &**it);
+        columns.filter(|it| !is_id(it))
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&str> {

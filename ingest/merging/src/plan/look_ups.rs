@@ -158,7 +158,12 @@ fn without_circles(mut found: Vec<FileLookUp>, files: &[DraftedFile]) -> Vec<Fil
 
 /// Notes the roles that the plan's earlier look-ups give to its files, so that their new columns
 /// stay apart as their first ones did. `found` are the look-ups of the new files.
-pub(super) fn note_planned(files: &[DraftedFile], found: &[FileLookUp], names: &mut [KeyNames]) {
+pub(super) fn note_planned(
+    files: &[DraftedFile],
+    found: &[FileLookUp],
+    prefix: &str,
+    names: &mut [KeyNames],
+) {
     let looked_up = files
         .iter()
         .filter(|it| it.file.place.looked_up_by.is_some());
@@ -170,15 +175,35 @@ pub(super) fn note_planned(files: &[DraftedFile], found: &[FileLookUp], names: &
             .iter()
             .find(is_alike)
             .map_or(own.clone(), FileLookUp::label);
-        for (file, names) in files.iter().zip(&mut *names).filter(|(it, _)| !it.is_new) {
-            let has_ids = predicates.iter().all(|it| file.values.contains_key(*it));
-            if file.number == target.number {
+        for (file, names) in files.iter().zip(&mut *names) {
+            let has_ids = !file.is_new && predicates.iter().all(|it| file.values.contains_key(*it));
+            if file.number == target.number || adds_rows_to(file, target, prefix, names) {
                 names.note_looked_up(label.clone());
             } else if has_ids && file.file.place.looked_up_by.is_none() {
                 names.note_referring(false);
             }
         }
     }
+}
+
+/// Whether a new file lists the same things as a looked-up one of the plan, by their shared key.
+pub(super) fn adds_rows_to(
+    file: &DraftedFile,
+    target: &DraftedFile,
+    prefix: &str,
+    names: &KeyNames,
+) -> bool {
+    let key = target.file.shared_key(prefix);
+    let rules = &target.file.mapping.columns;
+    let predicates = key.iter().map(|it| rules.get(*it)?.predicate.as_deref());
+    file.is_new
+        && !target.is_new
+        && !key.is_empty()
+        && predicates.eq(target.file.place.link_predicates().map(Some))
+        && !file.file.shared_key(prefix).is_empty()
+        && !names.has_foreign_key
+        && file.file.mapping.has_row_for_each_thing()
+        && !are_many_repeats(file.keys())
 }
 
 /// Takes the columns that link two files out of `groups`, and returns groups of just those.

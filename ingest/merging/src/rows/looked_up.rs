@@ -263,7 +263,10 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
     fn follow_links(&self, row: &Row, files: &FileSet, host: &mut HostRow<'t, Row>) {
         let taken = host.taken.iter().filter_map(|it| self.rows.get(it.index));
         let nearest_first = Vec::from_iter([host.row].into_iter().chain(taken));
-        let shown = |name: &String| nearest_first.iter().find_map(|it| self.text(it, name));
+        let shown = |name: &String| {
+            let mut rows = nearest_first.iter().filter(|it| !self.is_own_id(it, name));
+            rows.find_map(|it| self.text(it, name))
+        };
         let is_refused = |row: &Row, target: &str| {
             let pair = [row.subject(), target].map(|it| self.matched.groups.root(it).to_owned());
             self.matched.refused.contains(&pair)
@@ -283,6 +286,16 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
                 is_taken.then_some((link.to, target))
             });
         self.take(&Vec::from_iter(targets), host);
+    }
+
+    /// Whether `row` has only an id of its own under a predicate. A plan may use one predicate for
+    /// the ids of several kinds of things.
+    fn is_own_id(&self, row: &Row, predicate: &String) -> bool {
+        let MatchedRows { files, links, .. } = self.matched;
+        let own = self.files_of(row.subject());
+        let refers = |it: &FileLink| own.contains(&it.from) && it.predicates.contains(predicate);
+        let mut own_files = own.iter().filter_map(|it| files.get(*it));
+        own_files.any(|it| it.key_predicates.contains(predicate)) && !links.iter().any(refers)
     }
 
     /// Lets `host` take rows, each given by its file and its subject, and then those that they look

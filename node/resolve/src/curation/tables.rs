@@ -1,7 +1,6 @@
 //! Summarises the editions of a source by table, for its next import.
 
 use super::editions::EditionLookup;
-use super::source_names::NameView;
 use crate::curation::GlobalView;
 use crate::error::ContextError;
 use api_types::answer::{ErasedFiles, TableHead};
@@ -82,28 +81,6 @@ pub fn erased_files_of(
         }
     }
     Ok(files)
-}
-
-/// Whether any of the `importers` has an erased import, and has lost its name.
-pub fn has_nameless_erased(
-    view: GlobalView<'_>,
-    importers: Vec<AgentId>,
-) -> Result<bool, ContextError> {
-    let names = NameView {
-        reader: view.reader,
-        standing: view.standing,
-        as_of: view.as_of,
-    };
-    for key in importers {
-        if view
-            .reader
-            .erasure_notes(|notes| notes.has_erased_import(key))
-            && !names.has_name(key)?
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 /// The notes by which imports recognise the file of an `edition` by `signer` once it is erased.

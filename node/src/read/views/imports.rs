@@ -8,7 +8,7 @@ use api_types::answer::{
     ImportList, ImportShare, LatestImport, ListedImport, MigratedShare, NextImport, TableHead,
 };
 use model::editions::EditionId;
-use model::erasure::{ErasureNote, ErasureNotes, ErasureRule, KeyStart};
+use model::erasure::{ErasureNote, ErasureRule, KeyStart};
 use model::identities::KeyState;
 use model::lens::LensFeature;
 use model::record::Subject;
@@ -16,7 +16,7 @@ use model::{AgentId, RecordId, Stamp};
 use resolve::curation::GlobalView;
 use resolve::curation::editions::EditionLookup;
 use resolve::curation::imports::{EndingKind, ImportRegister, KnownShare};
-use resolve::curation::tables::{SourceTable, erased_files_of, has_nameless_erased, tables_of};
+use resolve::curation::tables::{SourceTable, erased_files_of, tables_of};
 use resolve::error::ContextError;
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -91,10 +91,6 @@ pub(crate) async fn next_import(
                 Ok(tables.iter().map(|it| table_head(it, register)).collect())
             })?;
             next.erased = erased_files_of(view, identity, |it| within.contains_table(it))?;
-        } else if reader.erasure_notes(ErasureNotes::has_sources) {
-            let importers = |it: &ImportRegister| Ok(Vec::from_iter(it.latest.keys().copied()));
-            next.has_nameless_erased =
-                has_nameless_erased(view, caches.imports.read(reader, importers)?)?;
         }
         Ok(next)
     });
