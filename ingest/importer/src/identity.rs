@@ -44,8 +44,8 @@ pub(crate) struct SourceKey {
     pub(crate) has_other_keys: bool,
     /// False only if the identity certainly has no stored claims.
     pub(crate) has_past: bool,
-    /// Whether a source of this name has lost it, and so may be this one under an earlier key.
-    pub(crate) may_be_renewed: bool,
+    /// Whether an erased import may have been that of this source, under an earlier key.
+    pub(crate) may_have_erased_import: bool,
 }
 
 /// Returns the key of the source `name`, and creates it if the source is new.
@@ -61,14 +61,17 @@ pub(crate) fn source_key(
     choice: &IdentityChoice,
     progress: &SharedProgress,
 ) -> Result<SourceKey, CommandFailure> {
-    let CheckedName { own, was_ended } = choice.check(client, keys, name, progress)?;
+    let CheckedName {
+        own,
+        may_have_erased_import,
+    } = choice.check(client, keys, name, progress)?;
     let identity = own.as_ref().and_then(|own| AgentId::from_hex(&own.id));
     let key = keys.key_of(name)?;
     Ok(SourceKey {
         identity: identity.unwrap_or_else(|| key.agent_id()),
         has_other_keys: own.is_some_and(|own| own.keys.len() > 1),
         has_past: !keys.is_new(key.agent_id()),
-        may_be_renewed: was_ended,
+        may_have_erased_import,
         key,
     })
 }
@@ -77,8 +80,7 @@ pub(crate) fn source_key(
 struct CheckedName {
     /// The identity of the folder's key for the name.
     own: Option<ShownIdentity>,
-    /// Whether a source record with the name was erased or withdrawn.
-    was_ended: bool,
+    may_have_erased_import: bool,
 }
 
 impl IdentityChoice {
@@ -134,7 +136,7 @@ impl IdentityChoice {
         }
         Ok(CheckedName {
             own: own.cloned(),
-            was_ended: found.name_was_ended,
+            may_have_erased_import: found.may_have_erased_import,
         })
     }
 }

@@ -452,10 +452,10 @@ impl ImportRun<'_> {
         queue: &SyncSender<Vec<SendItem>>,
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
+        self.pass_on_refused()?;
         if (batch.iter()).any(|it| matches!(it.payload, SendPayload::Source(_))) {
             return self.deliver(self.sender, batch);
         }
-        self.pass_on_refused()?;
         // The receiver only goes away after a failure, which is reported instead of this error.
         queue.send(batch).or(Err(CommandFailure::Failed(
             "the import ended early".to_owned(),

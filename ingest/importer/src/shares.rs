@@ -34,8 +34,6 @@ pub(crate) struct ImportShares {
     input: Option<ContentDigest>,
     began: Timestamp,
     has_begun: bool,
-    /// Whether an import is erased whose source has lost its name.
-    has_nameless_erased: bool,
     shares: BTreeMap<AgentId, SourceShare>,
 }
 
@@ -84,7 +82,6 @@ impl ImportShares {
             input,
             began: now,
             has_begun: false,
-            has_nameless_erased: next.has_nameless_erased,
             shares: BTreeMap::new(),
         })
     }
@@ -121,9 +118,7 @@ impl ImportShares {
         let mut share = SourceShare {
             key: Arc::clone(&source.key),
             has_past: source.has_past,
-            may_repeat_erased: source.may_be_renewed
-                && tables.is_empty()
-                && self.has_nameless_erased,
+            may_repeat_erased: source.may_have_erased_import && tables.is_empty(),
             tables,
             erased,
             latest_import: latest.as_ref().map(|it| it.id.clone()),

@@ -17,9 +17,10 @@ pub struct IdentityList {
     /// True if the access key has prefixes, so that only the names of its sources are shown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub names_hidden: bool,
-    /// True if a source record with the requested name was erased or withdrawn.
+    /// True if the requested name was erased or withdrawn, and so was that of a source with an
+    /// erased import. A new key under the name may then repeat that import.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub name_was_ended: bool,
+    pub may_have_erased_import: bool,
     /// The identities that `key` has asked to join, and that have not admitted it yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<String>,

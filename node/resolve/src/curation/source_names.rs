@@ -49,8 +49,22 @@ impl NameView<'_> {
         Ok(withdrawn.records.is_empty())
     }
 
+    /// Whether any of the `importers` has an erased import, and has lost its name.
+    pub fn has_nameless_erased(self, importers: Vec<AgentId>) -> Result<bool, ReadError> {
+        for key in importers {
+            if self
+                .reader
+                .erasure_notes(|notes| notes.has_erased_import(key))
+                && !self.has_name(key)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether any key of the identity of `key` has a source record in force.
-    pub(crate) fn has_name(self, key: AgentId) -> Result<bool, ReadError> {
+    fn has_name(self, key: AgentId) -> Result<bool, ReadError> {
         for key in self.standing.identities.keys(key) {
             let own = ReferenceAnchor::TITLED_SOURCES.by_agent(&key);
             for source in self.sources(own, PostingsEnd::Newest, TITLED_MAX)?.records {

@@ -6,8 +6,9 @@ use model::erasure::name_note;
 use model::identities::KnownLink;
 use model::record::SourceClass;
 use model::{AgentId, Stamp, Timestamp};
+use resolve::curation::imports::ImportRegister;
 use resolve::curation::source_names::{NameView, TITLED_MAX};
-use resolve::error::to_client_error;
+use resolve::error::ContextError;
 use std::collections::BTreeMap;
 use storage::reference::ReferenceAnchor;
 use storage::store::{self, PostingsEnd};
@@ -29,7 +30,7 @@ pub(crate) async fn list_identities(
     let as_of = Stamp::MAX;
     let ruled = view.rulings(as_of);
     let read = view.read_store(move |reader, caches| {
-        let list = || {
+        let list = || -> Result<_, ContextError> {
             let standing = &*caches.identities.standing(reader, &ruled, as_of)?;
             let view = NameView {
                 reader,
@@ -44,9 +45,14 @@ pub(crate) async fn list_identities(
                     page.links = newest_links(key, &links.about(key));
                 })?;
             }
+            if page.may_have_erased_import {
+                let importers = |it: &ImportRegister| Ok(Vec::from_iter(it.latest.keys().copied()));
+                let importers = caches.imports.read(reader, importers)?;
+                page.may_have_erased_import = view.has_nameless_erased(importers)?;
+            }
             Ok(page)
         };
-        list().map_err(|error: store::ReadError| to_client_error(&error))
+        Ok(list()?)
     });
     read.await
 }
@@ -81,10 +87,10 @@ fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::
     sources.sort_unstable_by_key(StoredRecord::id);
     sources.dedup_by_key(|source| source.id());
     let is_erased = |name: &str| view.reader.erasure_notes(|it| it.has_hash(name_note(name)));
-    page.name_was_ended = plan.name.as_deref().is_some_and(is_erased);
+    page.may_have_erased_import = plan.name.as_deref().is_some_and(is_erased);
     for record in &sources {
         let counts = view.counts(record)?;
-        page.name_was_ended |= titled.is_some() && !counts;
+        page.may_have_erased_import |= titled.is_some() && !counts;
         if let Some(source) = record.source().filter(|_| counts) {
             for signer in record.agents() {
                 let own = found.entry(identities.identity(signer)).or_default();
