@@ -425,7 +425,8 @@ fn a_list_with_its_own_ids_and_the_same_names_lists_the_same_things() {
         ),
         (
             "billing.csv",
-            "id,customer_id,company,town\n7,1,Acme,Oslo\n8,2,Borealis,Rome\n9,3,Cobalt,Quito\n6,4,Delta,Bern\n",
+            "id,customer_id,company,town\n7,1,Acme,Oslo\n8,2,Borealis,Rome\n\
+             9,3,Cobalt,Quito\n6,4,Delta,Bern\n",
         ),
     ];
     let done = merged(&files, "").json("merge");
@@ -443,4 +444,22 @@ fn more_customers_that_are_added_to_a_plan_are_looked_up_too() {
     node.run("merge merged.toml south.csv");
     let seen = orders(&node, &["total", "name"]);
     assert_eq!(seen, "100 Ben, 200 Ben, 300 Ada, 400 Ada, 500 Cy, 600 Cy");
+}
+
+#[test]
+fn a_later_file_is_not_joined_to_other_things_by_their_row_numbers() {
+    let files = [
+        (
+            "a.csv",
+            "id,email\n1,ada@x.org\n2,al@x.org\n3,cy@x.org\n4,di@x.org\n",
+        ),
+        (
+            "b.csv",
+            "id,email\n1,di@x.org\n2,cy@x.org\n3,al@x.org\n4,ada@x.org\n",
+        ),
+    ];
+    let node = merged(&files, "--on email");
+    node.write("goods.csv", "id,product\n1,Chair\n2,Desk\n3,Lamp\n");
+    node.run("merge merged.toml goods.csv");
+    assert_eq!(lines(&node).len(), 7, "{}", read(&node, "merged.csv"));
 }

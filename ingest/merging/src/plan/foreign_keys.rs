@@ -187,7 +187,14 @@ pub(super) fn split_off_own_ids(
         Some((tables.get(file.number)?, letters(claimed.names.first()?)))
     };
     let members = Vec::from_iter(group.iter().filter_map(written));
+    // Under the name that a plan has made up for another file's own id, like `crm_id`, it would
+    // look like a reference to that file.
+    let is_made_up = |it: &SourceColumn| it.name == format!("{}_id", it.source.replace('-', "_"));
+    let is_for_one_file = group.iter().any(is_made_up) && members.iter().all(|(_, it)| it == "id");
     let apart = group.extract_if(.., |column| {
+        if is_for_one_file {
+            return column.name == "id";
+        }
         written(column).is_some_and(|(own, name)| {
             let is_for_others = |(holder, name): &(&NamedTable<'_>, String)| {
                 let thing = name.strip_suffix("id").filter(|it| !it.is_empty());
