@@ -260,12 +260,15 @@ fn withdrawing_the_latest_edition_gives_the_table_of_the_one_before() {
         let before = import("A2", "Ash,2 Elm,5 Oak,7");
         import(&format!("A3 {flags}"), "Ash,2 Elm,5 Yew,9");
         let latest = &winning_claim(&atlas, "t://Yew area")["source_hash"];
-        atlas.run(&format!("retract {} --key Atlas", latest.as_str().unwrap()));
-        assert_eq!(
-            atlas.prints("show table --prefix t://"),
-            before,
-            "{is_dated} {flags}"
-        );
+        let withdrawal = atlas.json(&format!("retract {} --key Atlas", latest.as_str().unwrap()));
+        let table = || atlas.prints("show table --prefix t://");
+        assert_eq!(table(), before, "{is_dated} {flags}");
+        import("A2 --prune", "Ash,2 Elm,5 Oak,7");
+        atlas.run(&format!(
+            "retract {} --key Atlas",
+            withdrawal["id"].as_str().unwrap()
+        ));
+        assert_eq!(table(), before, "{is_dated} {flags}");
     }
 }
 

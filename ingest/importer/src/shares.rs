@@ -48,6 +48,9 @@ pub(crate) struct SourceShare {
     /// The latest edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
     pub erased: ErasedFiles,
+    /// Whether the source's latest import is out of force although it is not undone, as it is while
+    /// its source record is withdrawn.
+    pub is_latest_withdrawn: bool,
     /// The id of the source's latest import, as the node spells it.
     pub latest_import: Option<String>,
     pub sequence: u64,
@@ -115,7 +118,11 @@ impl ImportShares {
                 source.identity
             )));
         }
+        let is_withdrawn = |it: &LatestImport| {
+            it.is_finished && !it.is_undone && tables.iter().all(|head| head.import != it.id)
+        };
         let mut share = SourceShare {
+            is_latest_withdrawn: latest.as_ref().is_some_and(is_withdrawn),
             key: Arc::clone(&source.key),
             has_past: source.has_past,
             may_repeat_erased: source.may_have_erased_import && tables.is_empty(),

@@ -159,7 +159,11 @@ impl ComparedFile {
                 let is_same_file = shares.has_file_of(head)
                     || self.options.is_merged
                     || self.end == ListingEnd::Refused;
-                is_followed && is_same_file && source.extent.is_that_of(head)
+                // The file must also prevail if a withdrawn edition is restored.
+                is_followed
+                    && is_same_file
+                    && source.extent.is_that_of(head)
+                    && !share.is_latest_withdrawn
             }
             None => source.extent.origin.is_none(),
         };
