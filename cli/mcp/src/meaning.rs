@@ -3,7 +3,7 @@
 use super::call::{RequestTerms, ToolCall, with};
 use super::failed_texts::FailedTexts;
 use api_types::answer::UnembeddedClaim;
-use api_types::embedding::BATCH_TEXTS_MAX;
+use api_types::embedding::{BATCH_TEXTS_MAX, PATIENCE_OF_CALLS};
 use host::clock::NodeClock;
 use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
@@ -15,8 +15,8 @@ use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearc
 use terminal::embedding_flags::lacking_note;
 use terminal::failure::CommandFailure;
 
-/// A failure that took this long shows that the service hangs.
-const SLOW_FAILURE: Duration = Duration::from_secs(2);
+/// A failure that took this long, beyond all pauses, shows that the service hangs.
+const SLOW_FAILURE: Duration = PATIENCE_OF_CALLS.saturating_add(Duration::from_secs(2));
 /// How long a service that hangs is left alone.
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
@@ -191,12 +191,6 @@ impl AgentEmbedder {
             failed.note(&claim.id, self.clock.monotonic());
         }
         match done.failure {
-            // Only a hang would slow the next search down: a suspect text comes last, and alone.
-            Some(error)
-                if !done.suspects.is_empty() && !matches!(error, EmbeddingError::TimedOut(_)) =>
-            {
-                Err(error.into())
-            }
             Some(error) => Err(self.noted(error, began)),
             None => Ok(done.skipped.len()),
         }
@@ -226,7 +220,7 @@ impl ServicePause {
     }
 
     fn note(&mut self, error: &EmbeddingError, began: Duration, now: Duration) {
-        if now >= began + SLOW_FAILURE {
+        if matches!(error, EmbeddingError::TimedOut(_)) || now >= began + SLOW_FAILURE {
             self.begin(error, now);
         }
     }
@@ -240,9 +234,12 @@ impl ServicePause {
 #[test]
 fn only_a_slow_failure_pauses_the_service_and_only_for_a_minute() {
     let at = Duration::from_secs;
-    let error = EmbeddingError::TimedOut(at(5));
+    let error = EmbeddingError::Refused {
+        status: 503,
+        message: String::new(),
+    };
     let mut pause = ServicePause::default();
-    pause.note(&error, at(10), at(10));
+    pause.note(&error, at(7), at(10));
     assert!(pause.must_be_over(at(10)).is_ok());
     pause.note(&error, at(10), at(15));
     assert!(pause.must_be_over(at(74)).is_err());

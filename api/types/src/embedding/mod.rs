@@ -261,17 +261,17 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 };
                 FailedRequest(ServiceFailure::Link(fault), cause)
             })?;
-            let FailedRequest(failure, cause) = match read::<Link>(&response, texts.len()) {
+            let FailedRequest(failure, mut cause) = match read::<Link>(&response, texts.len()) {
                 Ok(vectors) => return Ok(vectors),
                 Err(failed) => failed,
             };
             // A service that these texts have crashed may load its model again, and a proxy may
             // answer for it. Only the plain text can wait for that without crashing it again.
-            let cause = match cause {
-                RefusalCause::Loading if has_failed && texts != [PLAIN_TEXT] => RefusalCause::Error,
-                RefusalCause::Unavailable if texts != [PLAIN_TEXT] => RefusalCause::Error,
-                cause => cause,
-            };
+            let may_have_crashed = cause == RefusalCause::Unavailable
+                || (cause == RefusalCause::Loading && has_failed);
+            if may_have_crashed && texts != [PLAIN_TEXT] {
+                cause = RefusalCause::Error;
+            }
             has_failed |= cause == RefusalCause::Error;
             let backoff = FIRST_PAUSE
                 .saturating_mul(2_u32.saturating_pow(retries))
