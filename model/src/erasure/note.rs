@@ -157,6 +157,11 @@ pub fn name_note(name: &str) -> RecordId {
     RecordId(blake3::derive_key("stemedb erased source", name.as_bytes()))
 }
 
+/// The hash by which a copy of a cluster knows that the claim `id`, made by hand, is erased.
+pub fn claim_note(id: RecordId) -> RecordId {
+    RecordId(blake3::derive_key("stemedb erased record", &id.0))
+}
+
 fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
     let period = claim.meta.get(PERIOD_META_KEY).unwrap_or_default();
     let value = ClaimValue::from(&claim.object).typed();

@@ -3,7 +3,7 @@
 //! Without this, the claims that it had replaced, pruned or undone would count again.
 
 use crate::erasure::Erasures;
-use crate::erasure::notes::name_of;
+use crate::erasure::notes::{is_imported, name_of};
 use crate::erasure::records::not_ready;
 use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
@@ -16,7 +16,9 @@ use api_types::admin::RelatedClaims;
 use model::editions::{
     ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
 };
-use model::erasure::{ClaimPlace, ErasureNote, KeyStart, name_note, named_value_note, value_note};
+use model::erasure::{
+    ClaimPlace, ErasureNote, KeyStart, claim_note, name_note, named_value_note, value_note,
+};
 use model::identities::Identities;
 use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition};
@@ -101,17 +103,12 @@ impl Erasures {
         for (note, since) in notes {
             self.note_since(note, since).await?;
         }
-        let mut hashes = vec![value_note(signer(erasure.erased), claim)];
-        hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
-        // An edition may have confirmed the claim under another source.
-        let sources = [claim, &erasure.erased.assertion].map(|it| it.source_hash);
-        for source in BTreeSet::from_iter(sources.into_iter().flatten()) {
-            let cited = find_record(&self.gatherer, source, None).await.ok();
-            let name = cited.as_ref().and_then(|it| name_of(it.envelope.body()));
-            hashes.push(named_value_note(name, claim));
-        }
-        for hash in hashes {
-            self.note(ErasureNote::Hash(hash)).await?;
+        if is_imported(claim) {
+            Box::pin(self.note_value(claim, erasure.erased)).await?;
+        } else if self.has_rules() {
+            // The cluster itself has the claim's tombstone, so this takes no room for orders.
+            let note = ErasureNote::Hash(claim_note(id));
+            self.spread(&BTreeSet::from([note])).await?;
         }
         for copy in erasure.copies() {
             Box::pin(self.erase_embeddings(copy.id)).await?;
@@ -123,6 +120,23 @@ impl Erasures {
             same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
             are_unread: false,
         })
+    }
+
+    /// Notes the value of an imported `claim`, so that later imports of its source leave it out.
+    async fn note_value(&self, claim: &Assertion, shown: &ClaimView) -> Result<(), EraseError> {
+        let mut hashes = vec![value_note(signer(shown), claim)];
+        hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
+        // An edition may have confirmed the claim under another source.
+        let sources = [claim, &shown.assertion].map(|it| it.source_hash);
+        for source in BTreeSet::from_iter(sources.into_iter().flatten()) {
+            let cited = find_record(&self.gatherer, source, None).await.ok();
+            let name = cited.as_ref().and_then(|it| name_of(it.envelope.body()));
+            hashes.push(named_value_note(name, claim));
+        }
+        for hash in hashes {
+            self.note(ErasureNote::Hash(hash)).await?;
+        }
+        Ok(())
     }
 
     /// Reads all claims on the question of `claim`, with the lens's verdict on each.

@@ -6,9 +6,9 @@ use crate::erasure::records::{OPERATOR_TIMEOUT, PROGRESS_EVERY};
 use ::cluster::control::RULES_SINCE;
 use api::database::{EraseError, SubmitError};
 use model::canonical::{canonical_bytes, id_of};
-use model::editions::erased_claim_note;
+use model::editions::{EditionMark, erased_claim_note};
 use model::erasure::{
-    ErasureNote, ErasureNotes, name_note, named_subjects, named_value_note, value_note,
+    ErasureNote, ErasureNotes, claim_note, name_note, named_subjects, named_value_note, value_note,
 };
 use model::identities::Identities;
 use model::{AgentId, Assertion, Envelope, Home, RecordBody, RecordId, Stamp, Timestamp};
@@ -72,14 +72,20 @@ impl Erasures {
             return Ok(new.len() as u64);
         };
         self.must_have_rules("notes")?;
+        self.spread(&new).await?;
+        self.until_noted(*last).await;
+        Ok(new.len() as u64)
+    }
+
+    /// Stores notes on this node, from where anti-entropy spreads them.
+    pub(super) async fn spread(&self, notes: &BTreeSet<ErasureNote>) -> Result<(), EraseError> {
         // Every node that is given a note must make the same tombstone of it.
         let stamp = Stamp::from_bits(1);
         let tombstone = |it: &ErasureNote| it.tombstone(stamp, AgentId([0; 32]), Timestamp::EPOCH);
         let store = &self.node.store;
-        (store.take_erasures(new.iter().map(tombstone).collect())).await?;
+        (store.take_erasures(notes.iter().map(tombstone).collect())).await?;
         self.gatherer.replica.changed([Home::GLOBAL]);
-        self.until_noted(*last).await;
-        Ok(new.len() as u64)
+        Ok(())
     }
 
     /// Waits a few seconds at most, until all members that respond have a note.
@@ -132,6 +138,10 @@ impl Erasures {
     }
 }
 
+pub(super) fn is_imported(claim: &Assertion) -> bool {
+    claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some()
+}
+
 /// The name of a source record.
 pub(super) fn name_of(body: &RecordBody) -> Option<&str> {
     let RecordBody::Source(source) = body else {
@@ -167,9 +177,11 @@ fn refusal_of(
         return Some(SubmitError::ErasedSubject(subject));
     }
     // A copy of a cluster has its notes, but not the tombstones of its records.
-    let is_erased = match name_of(body) {
-        Some(_) => notes.tier_of(id_of(&canonical_bytes(body))).is_some(),
-        None => repeats_erased_value(body.assertion()?, notes, sources),
+    let id = || id_of(&canonical_bytes(body));
+    let is_erased = match body.assertion() {
+        Some(claim) if !is_imported(claim) && notes.has_hash(claim_note(id())) => true,
+        Some(claim) => repeats_erased_value(claim, notes, sources),
+        None => name_of(body).is_some() && notes.tier_of(id()).is_some(),
     };
     is_erased.then_some(SubmitError::Erased)
 }

@@ -82,7 +82,9 @@ impl StepWriter<'_> {
 
     /// Erases a record by its id. The copies that other imports have made of a claim go with it.
     fn erase(&mut self, record: &Record) {
-        let note = note_of(record);
+        let claim = record.body().assertion();
+        let is_cited = claim.is_some_and(|it| it.source_hash.is_some());
+        let note = note_of(record).filter(|_| is_cited || mark_of(record).is_some());
         let is_copy =
             |it: &Record| mark_of(it).and(mark_of(record)).is_some() && note_of(it) == note;
         (self.past.records).retain(|it| it.id() != record.id() && !is_copy(it));
