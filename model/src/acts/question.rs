@@ -201,13 +201,18 @@ impl<'a> AgentView<'a> {
 
     /// The agent's own claims that count at one moment.
     pub(super) fn list_at(&self, moment: ValidTime) -> ClaimSet {
-        self.list_after(moment, &ClaimSet::new())
+        self.list_after(moment, &[], &ClaimSet::new())
     }
 
-    /// Like [`Self::list_at`], once some claims are `retracted`.
-    pub(super) fn list_after(&self, moment: ValidTime, retracted: &ClaimSet) -> ClaimSet {
+    /// Like [`Self::list_at`], after adding `drafts` and removing `retracted`.
+    pub(super) fn list_after(
+        &self,
+        moment: ValidTime,
+        drafts: &[StoredClaim<'_>],
+        retracted: &ClaimSet,
+    ) -> ClaimSet {
         let period = Validity::new(Some(moment), ValidTime::from_ms(moment.ms() + 1));
-        let counting = period.map(|period| self.after(period, &[], retracted));
+        let counting = period.map(|period| self.after(period, drafts, retracted));
         &counting.unwrap_or_default() & &self.own
     }
 

@@ -67,7 +67,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let after = view.after(period, &[], &retracted);
     // A claim that had only its past left is restored if it holds now again.
     let returning = match period.contains(now) && !(&before & &after).is_empty() {
-        true => &view.list_after(now, &retracted) - &view.list_at(now),
+        true => &view.list_after(now, &[], &retracted) - &view.list_at(now),
         false => ClaimSet::new(),
     };
     draft.effect = view.effect(&(&before - &returning), &after);

@@ -300,11 +300,12 @@ fn replace(
     let identity = view.identity(act.agent);
     let drafts = view.as_stored(&archives, identity.as_deref());
 
-    let mut after = view.after(period, &drafts, &ClaimSet::new());
+    let mut retracted = ClaimSet::new();
+    let mut after = view.after(period, &drafts, &retracted);
     let earlier = &unreplaced(act, view, drafts.first()) - &stated;
     let in_the_way = &earlier & &(&after | &lapsed(view));
     if !in_the_way.is_empty() {
-        let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
+        retracted = view.those(&earlier, |claim| covers(period, claim.validity));
         after = view.after(period, &drafts, &retracted);
         must_lie_in(period, view, &(&earlier & &after))?;
         // The final round must still find a decision to follow, and a claim in its way.
@@ -323,7 +324,14 @@ fn replace(
         }
     }
     let is_inactive = act.lifecycle.is_some_and(|it| !it.is_active());
-    draft.effect = view.effect(before, &after);
+    // The rest of a list with an ended item keeps its past, but has ended if it no longer holds.
+    let now = act.now.into();
+    let has_end = view.each(before).any(|(_, it)| it.end.is_some());
+    let leaving = match has_end && period.contains(now) {
+        true => &view.list_at(now) - &view.list_after(now, &drafts, &retracted),
+        false => ClaimSet::new(),
+    };
+    draft.effect = view.effect(before, &(&after - &leaving));
     if act.kind == ActKind::Add && act.period == ActPeriod::Unnamed {
         // Clients report these as the list to which nothing had to be added.
         let present = &after & &view.list_at(act.now.into());

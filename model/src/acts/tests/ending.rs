@@ -97,6 +97,16 @@ fn forgetting_a_later_value_says_that_the_rest_of_an_ended_list_holds_again() {
 }
 
 #[test]
+fn a_later_value_says_that_it_ends_the_rest_of_an_ended_list() {
+    for last in ["say c", "correct c"] {
+        let mut scene = ActScene::marked("say a b; end a @40");
+        let effect = scene.run(act(last)).unwrap();
+        assert_eq!([effect.ended.count, effect.kept.count], [1, 1], "{last}");
+        assert_eq!([30, 50].map(|it| scene.said(1, it)), ["a b", "c"], "{last}");
+    }
+}
+
+#[test]
 fn a_value_counts_as_ended_although_a_later_period_has_it() {
     let draft = ActScene::marked("say a @45-99; say a").draft(&act("end @30"));
     assert_eq!(draft.unwrap().effect.ended.count, 1);
