@@ -48,7 +48,10 @@ impl HeldRows {
                 size_of::<Row>() + texts.chain(values.map(cell_bytes)).sum::<usize>();
             self.put(IRREGULAR);
             self.put(self.irregular.len() as u64);
-            self.irregular.push(row);
+            self.irregular.push(Row {
+                shifted: None,
+                ..row
+            });
         } else {
             self.pack(&row);
         }

@@ -67,10 +67,15 @@ impl Mapping {
     /// Detects a table's period format from its column names and its first rows.
     pub(crate) fn period_style(&self, table: &Table) -> PeriodStyle {
         let texts = self.period_texts(table);
-        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
+        let mut texts: Vec<_> = texts.iter().map(String::as_str).collect();
         let style = PeriodStyle::of(&texts, self.date_order);
+        // A mistake in the only line of 2019/20 must not make 2018/19 a year longer.
+        let refused = table.first.iter().filter_map(|row| row.shifted.as_deref());
+        let refused = Vec::from_iter(refused.filter_map(|row| self.row_period()?.fill(row)));
+        texts.extend(refused.iter().map(String::as_str));
+        let all = PeriodStyle::of(&texts, self.date_order);
         PeriodStyle {
-            shares_ends: style.shares_ends || self.shares_ends,
+            shares_ends: style.shares_ends || all.shares_ends || self.shares_ends,
             has_split_years: style.has_split_years || self.shares_ends,
             ..style
         }

@@ -36,6 +36,8 @@ pub struct Row {
     pub(crate) is_typed: bool,
     /// Why this row is unreadable, if it is. Other rows are unaffected.
     pub(crate) fault: Option<RowRefusal>,
+    /// The cells of a row that is unreadable because it has too many. Some are in wrong columns.
+    pub(crate) shifted: Option<Box<Self>>,
     /// The complete claim, if the row is already one, as in RDF.
     pub(crate) claim: Option<Value>,
 }
@@ -49,6 +51,7 @@ impl Row {
             left_out: None,
             is_typed: false,
             fault: None,
+            shifted: None,
             claim: None,
         }
     }

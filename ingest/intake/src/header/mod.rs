@@ -185,11 +185,16 @@ fn position_note(top: u64, bottom: u64, has_titles: bool) -> Option<String> {
 fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     let mut beyond = cells.iter().skip(names.len());
     // A surplus cell suggests that the row's other cells have shifted.
-    if let Some(surplus) = beyond.find(|cell| !is_empty(cell)) {
-        let expected = "nothing after the last column (a cell with a separator needs quotes)";
-        return Row::broken(place, expected, surplus.to_string());
+    let surplus = beyond.find(|cell| !is_empty(cell)).map(Value::to_string);
+    let row = Row::of_cells(place, names.iter().cloned().zip(cells).collect());
+    let expected = "nothing after the last column (a cell with a separator needs quotes)";
+    match surplus {
+        Some(surplus) => Row {
+            shifted: Some(Box::new(row)),
+            ..Row::broken(place, expected, surplus)
+        },
+        None => row,
     }
-    Row::of_cells(place, names.iter().cloned().zip(cells).collect())
 }
 
 /// Builds the warning for the `number`th footnote line; `None` once enough were reported.
