@@ -251,6 +251,36 @@ fn an_order_whose_line_is_refused_keeps_its_shipment_and_its_customer() {
 }
 
 #[test]
+fn the_crosswalk_names_the_joins_that_a_refused_line_keeps() {
+    let files = [
+        ("orders.csv", ORDERS),
+        ("shipments.csv", "order_id,van\nO1,A\nO2,B\nO3,C\nO4,D\n"),
+        ("customers.csv", CUSTOMERS),
+    ];
+    let node = merged(&files, "");
+    edit(&node, "orders.csv", "O2,C1,20", "O2,C1,20,5");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    let crosswalk = read(&node, "merged.crosswalk.csv");
+    let reasons = Vec::from_iter(crosswalk.lines().filter(|it| it.contains("/O2,")));
+    let has = |file: &str, reason: &str| {
+        (reasons.iter()).any(|it| it.starts_with(file) && it.contains(reason))
+    };
+    assert!(has("shipments", "joined in an earlier run"), "{crosswalk}");
+    assert!(has("customers", "looked up"), "{crosswalk}");
+}
+
+#[test]
+fn a_refused_line_does_not_lengthen_the_season_before_its_own() {
+    let pupils = "school,year,pupils\nA,2018/19,100\nA,2019/20,110\nB,2018/19,200\n";
+    let files = [("a.csv", pupils), ("b.csv", "school,head\nA,Ada\nB,Ben\n")];
+    let node = merged(&files, "--on school");
+    let before = lines(&node);
+    edit(&node, "a.csv", "110", "110,5");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    assert_eq!(lines(&node), before);
+}
+
+#[test]
 fn the_crosswalk_gives_each_row_the_reason_of_its_own_join() {
     let files = [
         ("orders.csv", ORDERS),

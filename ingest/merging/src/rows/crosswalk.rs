@@ -52,6 +52,8 @@ struct RowReasons<'a> {
     sizes: BTreeMap<&'a str, usize>,
     /// The same, without the things that the row only looks up.
     own_sizes: BTreeMap<&'a str, usize>,
+    /// The roots of the groups that have a subject of a file with a refused line.
+    with_kept_rows: BTreeSet<&'a str>,
     joins: BTreeMap<&'a str, &'a ProposedAlias>,
     /// The look-ups, by their two subjects.
     look_ups: BTreeMap<[&'a str; 2], &'a ProposedAlias>,
@@ -174,9 +176,16 @@ impl<'a> RowReasons<'a> {
             let is_own = thing.stored_under().contains(&thing.subject);
             *own_sizes.entry(root(&thing.subject)).or_default() += usize::from(is_own);
         }
+        let refusing = Vec::from_iter(matched.files.iter().filter(|it| it.has_refused_rows()));
+        let is_refusing = |it: &str| refusing.iter().any(|file| it.starts_with(&file.prefix));
+        let things = matched.files.iter().flat_map(|it| &it.things);
+        let present = BTreeSet::from_iter(things.map(|it| &it.subject));
+        let named = matched.aliases.iter().flat_map(|it| [&it.from, &it.to]);
+        let kept = named.filter(|it| is_refusing(it) && !present.contains(it));
         Self {
             matched,
             own_sizes,
+            with_kept_rows: kept.map(root).collect(),
             ids: table.iter().map(|id| (root(id), id.as_str())).collect(),
             sizes: matched.row_sizes(),
             joins: by_subject(&matched.joins),
@@ -191,6 +200,13 @@ impl<'a> RowReasons<'a> {
         self.ids.get(self.matched.groups.root(subject)).copied()
     }
 
+    /// Whether a thing's merged row stays joined to one that only a refused line can stand for.
+    fn is_with_kept_row(&self, subject: &str) -> bool {
+        let groups = &self.matched.groups;
+        self.own_sizes.get(groups.root(subject)) == Some(&1)
+            && self.with_kept_rows.contains(groups.root(subject))
+    }
+
     /// The score and the reason for which a thing is in the merged row of `host`.
     fn of_thing(
         &self,
@@ -200,7 +216,8 @@ impl<'a> RowReasons<'a> {
     ) -> (Option<f64>, String) {
         let subject = thing.subject.as_str();
         let group = self.matched.groups.root(host);
-        let is_joined = self.sizes.get(group) > Some(&1);
+        let is_planned = host != subject && !file.looked_up_by.is_empty();
+        let is_joined = is_planned || self.sizes.get(group) > Some(&1);
         let doubt = self.doubtful.get(subject).map(|pair| {
             let other = if pair.from == subject {
                 &pair.to
@@ -211,7 +228,6 @@ impl<'a> RowReasons<'a> {
         });
         // A row that is joined to another has that reason, whatever it looks up besides.
         let is_member = host == subject && self.own_sizes.get(group) > Some(&1);
-        let is_planned = host != subject && !file.looked_up_by.is_empty();
         let looked_up = self.look_ups.get(&[subject, host]);
         let pair = looked_up
             .or(self.joins.get(subject).filter(|_| !is_planned))
@@ -220,6 +236,9 @@ impl<'a> RowReasons<'a> {
                 .get(host)
                 .filter(|_| !is_member && !is_planned));
         let (score, reason) = match pair {
+            _ if host == subject && self.is_with_kept_row(subject) => {
+                return (None, "joined in an earlier run".to_owned());
+            }
             _ if !is_joined && file.lacks_key(thing) => return (None, "has no key".to_owned()),
             _ if !is_joined => return (None, doubt.unwrap_or_else(|| "no match".to_owned())),
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
