@@ -44,7 +44,7 @@ pub(super) fn cluster_time(client: &NodeClient) -> Option<Stamp> {
     nothing.ok()?.meta.as_of.parse().ok()
 }
 
-fn has_aliases(client: &NodeClient) -> bool {
+pub(super) fn has_aliases(client: &NodeClient) -> bool {
     let reply = client.get("/v1/aliases", &[("limit", "1".to_owned())]);
     let page = reply.ok().and_then(|it| it.parsed::<Aliases>().ok());
     page.is_some_and(|it| !it.aliases.is_empty())

@@ -293,7 +293,7 @@ impl ImportRun<'_> {
         if !self.sender.dry_run {
             let mut records = OwnRecords::new(*self.sender);
             if signer.shares.takes_editions {
-                let reaches_further = compared.reaches_other_answers(terms);
+                let reaches_further = compared.reaches_other_answers(client, terms);
                 signer.subjects.cover(&compared.prefix);
                 let send = |line| records.push(SendPayload::Envelope(line));
                 compared.close(client, &mut signer.shares, terms, send)?;

@@ -3,6 +3,7 @@
 use super::comparison::{ComparedFile, ComparedSource, ListingEnd};
 use super::{PruneScope, narrow_prefix};
 use crate::access_rights::AccessRights;
+use crate::changed_answers::has_aliases;
 use crate::shares::ImportShares;
 use api_types::access::SubjectScope;
 use common::failure::CommandFailure;
@@ -126,9 +127,11 @@ impl ComparedFile {
     }
 
     /// Whether the editions may change the answers on questions that get no new claim.
-    pub(crate) fn reaches_other_answers(&self, terms: ClosingTerms) -> bool {
+    pub(crate) fn reaches_other_answers(&self, client: &NodeClient, terms: ClosingTerms) -> bool {
         let reaches = |it: &ComparedSource| it.affects_stored_cells(terms) || it.may_restore();
-        self.sources.values().any(reaches)
+        // A kept cell may also win back the question that it shares with an alias of its subject.
+        let keeps = self.sources.values().any(|it| !it.unchanged.is_empty());
+        self.sources.values().any(reaches) || (keeps && has_aliases(client))
     }
 
     /// Places each source's share after the edition with which its claims were compared.
