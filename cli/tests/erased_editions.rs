@@ -560,6 +560,37 @@ fn an_import_counts_the_answers_of_a_joined_row_once() {
 }
 
 #[test]
+fn an_import_counts_the_answer_that_an_unchanged_cell_wins_back_from_an_alias() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "bob,c cy,c", "--add");
+    node.run("alias add p://bob p://ada");
+    import(&node, "ada,a", "");
+    let before = table(&node);
+    let said = import(&node, "ada,a bob,c cy,a", "");
+    assert_eq!([before, table(&node)], ["ada,a cy,c", "ada,c cy,a"]);
+    assert!(said.contains("2 answers changed"), "{said}");
+}
+
+#[test]
+fn an_export_of_one_source_warns_of_confirmed_claims_and_of_those_replaced_under_an_alias() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\
+                    [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
+    node.write("sources.toml", editions);
+    let [old, new] = [("Old", "ada"), ("New", "bob")].map(|(title, id)| {
+        node.write("staff.csv", &format!("id,phone\n{id},{title}\ncy,c\n"));
+        node.run(&(IMPORT.replace("Shop", title) + " --sources sources.toml"));
+        format!("record export --source {}", source_of_phone(&node, id))
+    });
+    assert!(!node.warns(&old).contains("warning"));
+    assert!(node.warns(&new).contains("only confirmed"));
+    node.run("alias add p://bob p://ada");
+    assert!(node.warns(&old).contains("1 claim that left-out claims"));
+}
+
+#[test]
 fn an_erased_source_still_caps_the_tier_of_its_claims() {
     let node = NodeFolder::start();
     for name in ["ann", "bob"] {
@@ -618,13 +649,13 @@ fn an_export_of_one_source_counts_the_values_that_only_the_original_has_again() 
     import(&node, "ada,x bob,y cy,z", "--sources sources.toml");
     let second = source_of_phone(&node, "ada");
     let export = format!("record export --source {first}");
-    assert!(!node.warns(&export).contains("will not count"));
+    assert!(!node.warns(&export).contains("may not count"));
     node.run("retract p://ada phone x --key Shop");
     assert_eq!(table(&node), "ada,a bob,y cy,z");
-    assert!(node.warns(&export).contains("will not count 1 claim"));
+    assert!(node.warns(&export).contains("may not count 1 claim"));
     node.run(&format!("retract {second} --key Shop"));
     assert_eq!(table(&node), "ada,a bob,b cy,c");
-    assert!(node.warns(&export).contains("will not count 3 claims"));
+    assert!(node.warns(&export).contains("may not count 3 claims"));
 }
 
 #[test]

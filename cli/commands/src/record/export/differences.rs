@@ -50,6 +50,7 @@ impl QuestionVerdicts {
                 ("subject", subject.as_str()),
                 ("predicate", predicate),
                 ("lens", "none"),
+                ("aliases", "follow"),
                 ("valid_at", time),
             ];
             let terms = terms.into_iter().chain(cursor.map(|it| ("cursor", it)));

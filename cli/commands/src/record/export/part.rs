@@ -147,10 +147,16 @@ impl ExportPart {
         }
         if let claims @ 1.. = count_ended(client, &replaced)? {
             warn(&format!(
-                "a copy will not count {} of the export, since it lacks the retracted or withdrawn \
+                "a copy may not count {} of the export, since it lacks the retracted or withdrawn \
                  claims that had replaced them; an export by --agent or --prefix has those too",
                 counted(claims, "claim")
             ));
+        }
+        if selection.may_lack_confirmed() {
+            warn(
+                "the export lacks any claims of earlier editions that this source has only \
+                 confirmed; an export by --agent or --prefix has those too",
+            );
         }
         if let joined @ 1.. = selection.joined_subjects() {
             tell(format_args!(

@@ -33,8 +33,12 @@ pub(super) struct PartSelection<'a> {
     cited: BTreeSet<String>,
     /// The values of the selected claims by subject and predicate, if the filters part questions.
     stated: BTreeMap<[String; 2], Vec<Value>>,
-    /// The questions on which a left-out claim may have replaced another, outside of an import.
+    /// The cells of rows in which a left-out claim may have replaced another, outside of an import.
     restated: BTreeSet<[String; 2]>,
+    /// The authors of the left-out imported claims in each cell of a joined row.
+    imported_by: BTreeMap<[String; 2], BTreeSet<String>>,
+    /// Whether an edition has named the selected source for the claims that it keeps.
+    has_confirming_edition: bool,
     /// The targets of all retractions, whether or not they count.
     retracted: BTreeSet<RecordId>,
     /// The editions that selected claims belong to, and that selected editions are or follow.
@@ -124,6 +128,8 @@ impl<'a> PartSelection<'a> {
             cited: BTreeSet::new(),
             stated: BTreeMap::new(),
             restated: BTreeSet::new(),
+            imported_by: BTreeMap::new(),
+            has_confirming_edition: false,
             retracted: BTreeSet::new(),
             editions: BTreeSet::new(),
             authors: BTreeSet::new(),
@@ -142,6 +148,9 @@ impl<'a> PartSelection<'a> {
         if record.kind == RecordKind::Retraction.as_str() {
             (self.retracted).extend(record.target.as_deref().and_then(RecordId::from_hex));
         }
+        self.has_confirming_edition |= record.kind == RecordKind::TableEdition.as_str()
+            && record.source_hash.is_some()
+            && record.source_hash == self.part.source;
         let is_selected = self.passes_filters(&record);
         let is_elsewhere = record.subject.iter().any(|it| !self.covers(it));
         let is_claim = record.kind == RecordKind::Assertion.as_str();
@@ -149,8 +158,11 @@ impl<'a> PartSelection<'a> {
         let is_left_out = is_claim && !is_selected && !(is_by_source && record.may_be_end());
         if is_elsewhere || is_left_out {
             let is_by_hand = is_by_source && record.meta.get(EDITION_META_KEY).is_none();
+            let cell = self.cell_of_row(&record.question());
             if is_by_hand || record.parent_hash.is_some() {
-                self.restated.insert(record.question());
+                self.restated.insert(cell);
+            } else if is_by_source && self.rows_in_part.contains(&cell[0]) {
+                (self.imported_by.entry(cell).or_default()).extend(record.authors);
             }
             return Ok(());
         }
@@ -194,7 +206,21 @@ impl<'a> PartSelection<'a> {
 
     /// The questions on which a left-out claim may have replaced a selected one.
     pub(super) fn restated(&self) -> impl Iterator<Item = &[String; 2]> {
-        (self.restated.iter()).filter(|it| self.stated.contains_key(*it))
+        self.stated.keys().filter(|question| {
+            let cell = self.cell_of_row(question);
+            let mut importers = self.imported_by.get(&cell).into_iter().flatten();
+            self.restated.contains(&cell) || importers.any(|it| self.has_author(it))
+        })
+    }
+
+    /// Whether claims that cite another source record may count as those of the selected one.
+    pub(super) fn may_lack_confirmed(&self) -> bool {
+        self.has_confirming_edition
+    }
+
+    /// A question with the representative of its subject's row.
+    fn cell_of_row(&self, [subject, predicate]: &[String; 2]) -> [String; 2] {
+        [self.rows.root(subject).to_owned(), predicate.clone()]
     }
 
     pub(super) fn has_record(&self, id: &RecordId) -> bool {
