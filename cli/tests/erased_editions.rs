@@ -563,13 +563,21 @@ fn an_import_counts_the_answers_of_a_joined_row_once() {
 fn an_import_counts_the_answer_that_an_unchanged_cell_wins_back_from_an_alias() {
     let node = NodeFolder::start();
     node.add_curator();
-    import(&node, "bob,c cy,c", "--add");
-    node.run("alias add p://bob p://ada");
-    import(&node, "ada,a", "");
+    let [aliased, own] = ["bob#,c", "ada#,a"].map(|row| {
+        let rows = (0..8).map(|it| row.replace('#', &it.to_string()));
+        Vec::from_iter(rows).join(" ")
+    });
+    import(&node, &format!("{aliased} cy,c"), "--add");
+    for row in 0..8 {
+        node.run(&format!("alias add p://bob{row} p://ada{row}"));
+    }
+    import(&node, &own, "");
     let before = table(&node);
-    let said = import(&node, "ada,a bob,c cy,a", "");
-    assert_eq!([before, table(&node)], ["ada,a cy,c", "ada,c cy,a"]);
-    assert!(said.contains("2 answers changed"), "{said}");
+    let said = import(&node, &format!("{own} {aliased} cy,a"), "");
+    // Each joined row is a tie now, and the ids of its claims decide it.
+    let after = table(&node);
+    let changed = after.split(' ').filter(|it| !before.contains(it)).count();
+    assert!(said.contains(&format!("{changed} with another")), "{said}");
 }
 
 #[test]
