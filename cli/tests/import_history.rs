@@ -368,6 +368,33 @@ fn the_journals_of_a_release_move_into_their_database_and_are_undone_from_anywhe
 }
 
 #[test]
+fn before_version_5_an_import_says_that_a_left_out_value_replaces_nothing() {
+    let [writes, reads] = LONG_DEADLINES;
+    let compatible = ("STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
+    let cluster = ProcessCluster::start_with(3, &[compatible, writes, reads]);
+    cluster.done(0, &["node", "activate", "4"]);
+    until("all nodes use the version", || {
+        let mut said = cluster.clients.iter().map(|it| it.format_version().ok());
+        (said.all(|it| it == Some(4)).then_some(())).ok_or("not yet")
+    });
+    let ann = UserMachine::new(cluster.clients[0].url(), cluster.admins[0].url());
+    let import = |ash: &str| {
+        fs::write(ann.path("towns.csv"), format!("Town,Mayor\nAsh,{ash}\n")).unwrap();
+        let line = "import towns.csv --subject t://{Town} --header 1 --source Office";
+        let said = String::from_utf8(ann.output(line, 0).stderr).unwrap();
+        until("late owners have their copies", || cluster.rested());
+        said.contains("replaces nothing")
+    };
+    assert!(!import("Abe"));
+    let answer = ann.json("query t://Ash mayor");
+    let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    ann.run(&format!("record erase {} --yes", claim.unwrap()));
+    assert!(!import("Bea"));
+    assert!(import("Abe"));
+    assert_eq!(ann.mayors(""), json!(["Bea", null]));
+}
+
+#[test]
 fn before_version_4_a_file_counts_even_if_its_source_had_retracted_its_claims() {
     let [writes, reads] = LONG_DEADLINES;
     let compatible = ("STEMEDB_BOOTSTRAP_COMPATIBLE", "true");

@@ -134,6 +134,14 @@ impl ComparedFile {
         self.sources.values().any(reaches) || (keeps && has_aliases(client))
     }
 
+    /// Whether a claim that was counted as replaced may stay, since its successor was left out.
+    pub(crate) fn may_keep_replaced(&self, terms: ClosingTerms) -> bool {
+        !self.options.lists_replaced
+            && terms.has_left_out
+            && terms.prune.is_none()
+            && self.replaced > 0
+    }
+
     /// Places each source's share after the edition with which its claims were compared.
     pub(crate) fn place(&self, shares: &mut ImportShares) -> Result<(), CommandFailure> {
         let mut followed = (self.sources.iter()).filter_map(|(id, it)| Some((*id, it.follows?)));
