@@ -76,7 +76,7 @@ pub(crate) fn source_key(
     })
 }
 
-/// What the node knows of a name that the key folder may use.
+/// The node's findings on a source name that the key folder may use.
 struct CheckedName {
     /// The identity of the folder's key for the name.
     own: Option<ShownIdentity>,

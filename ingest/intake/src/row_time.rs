@@ -55,7 +55,7 @@ impl ClaimPeriod {
 /// The ranges of a table, each up to the start of its last part.
 #[derive(Debug)]
 pub struct TableRanges {
-    /// Those that the table itself shows to be ranges.
+    /// The periods that the table itself shows to be ranges.
     pub certain: Vec<Period>,
     /// All periods, if each can be read as a range, as `2010/11` can. `2010-11` is a month.
     pub possible: Vec<Period>,

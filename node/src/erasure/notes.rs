@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
-/// What identifies the sources of an import's claims.
+/// The keys and names by which the sources of an import's claims are recognised.
 #[derive(Default)]
 struct ImportedSources {
     identities: Identities,

@@ -214,7 +214,7 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         Ok(())
     }
 
-    /// The same caller, without pauses.
+    /// Returns a copy of this caller that never pauses between requests.
     fn hasty(&self) -> Self {
         Self {
             patience: Duration::ZERO,

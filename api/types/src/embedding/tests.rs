@@ -15,7 +15,7 @@ struct ServiceCase {
     refusals: Vec<PlannedRefusal>,
     /// The length of the text.
     length: usize,
-    /// What a job that adds missing vectors does. A case without it is that of a call.
+    /// The expected outcome of a job that adds missing vectors. A case without it tests a call.
     job: Option<String>,
     /// The length of the text that gets a vector, if one does.
     embedded: Option<f32>,

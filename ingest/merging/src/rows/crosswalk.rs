@@ -50,7 +50,7 @@ struct RowReasons<'a> {
     ids: BTreeMap<&'a str, &'a str>,
     /// The number of things in each merged row, by the root of its group.
     sizes: BTreeMap<&'a str, usize>,
-    /// The same, without the things that the row only looks up.
+    /// The number of things in each merged row, without those that it only looks up.
     own_sizes: BTreeMap<&'a str, usize>,
     /// The roots of the groups that have a subject of a file with a refused line.
     with_kept_rows: BTreeSet<&'a str>,

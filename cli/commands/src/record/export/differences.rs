@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use stemedb_client::{ClientError, NodeClient};
 
-/// What the node says of the claims on one question, over all its periods.
+/// The ids of a question's claims that count, and that are replaced, in any of its periods.
 #[derive(Default)]
 struct QuestionVerdicts {
     counting: BTreeSet<RecordId>,

@@ -21,7 +21,7 @@ pub(super) struct ReplacedCells {
     unlisted: BTreeSet<EditionId>,
     /// The left-out claims that replaced others, each as its note.
     left_out: BTreeSet<ErasureNote>,
-    /// Those that may no longer count, since they or their sources have a retraction.
+    /// The left-out claims that may not count, since they or their sources have a retraction.
     withdrawn: Vec<WithdrawnClaim>,
 }
 
