@@ -368,7 +368,7 @@ fn the_journals_of_a_release_move_into_their_database_and_are_undone_from_anywhe
 }
 
 #[test]
-fn before_version_5_an_import_says_that_a_left_out_value_replaces_nothing() {
+fn before_version_5_a_left_out_value_ends_the_one_that_it_replaces() {
     let [writes, reads] = LONG_DEADLINES;
     let compatible = ("STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
     let cluster = ProcessCluster::start_with(3, &[compatible, writes, reads]);
@@ -378,20 +378,27 @@ fn before_version_5_an_import_says_that_a_left_out_value_replaces_nothing() {
         (said.all(|it| it == Some(4)).then_some(())).ok_or("not yet")
     });
     let ann = UserMachine::new(cluster.clients[0].url(), cluster.admins[0].url());
-    let import = |ash: &str| {
-        fs::write(ann.path("towns.csv"), format!("Town,Mayor\nAsh,{ash}\n")).unwrap();
-        let line = "import towns.csv --subject t://{Town} --header 1 --source Office";
-        let said = String::from_utf8(ann.output(line, 0).stderr).unwrap();
+    let import = |rows: &str| {
+        fs::write(ann.path("towns.csv"), format!("Town,Mayor\n{rows}")).unwrap();
+        let done = ann.json("import towns.csv --subject t://{Town} --header 1 --source Office");
         until("late owners have their copies", || cluster.rested());
-        said.contains("replaces nothing")
+        done
     };
-    assert!(!import("Abe"));
+    import("Ash,Abe\nBay,Bo\n");
     let answer = ann.json("query t://Ash mayor");
     let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
     ann.run(&format!("record erase {} --yes", claim.unwrap()));
-    assert!(!import("Bea"));
-    assert!(import("Abe"));
-    assert_eq!(ann.mayors(""), json!(["Bea", null]));
+    import("Ash,Bea\nBay,Bo\n");
+    let done = import("Ash,Abe\nBay,Cy\n");
+    assert_eq!(done["replaced"], 2, "{done}");
+    assert_eq!(ann.mayors(""), json!([null, "Cy"]));
+    ann.run("import --undo towns-3");
+    until("late owners have their copies", || cluster.rested());
+    assert_eq!(ann.mayors(""), json!(["Bea", "Bo"]));
+    let refusal = ann
+        .output("record erase --subject t://Ash --yes --no-wait", 2)
+        .stderr;
+    assert!(String::from_utf8_lossy(&refusal).contains("leave out --no-wait"));
 }
 
 #[test]

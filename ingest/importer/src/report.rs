@@ -3,6 +3,7 @@
 use common::failure::CommandFailure;
 use common::text::{counted, grouped, harmless};
 use intake::RowRefusal;
+use model::record::{CellKey, ClaimCell};
 use model::{RecordId, RefusalCode, Stamp};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -247,6 +248,8 @@ pub struct ImportReport {
     pub(super) lacks_source: bool,
     /// The first cells whose erased values were left out.
     erased_cells: BTreeSet<String>,
+    /// The keys of all those cells.
+    pub(super) left_out_cells: BTreeSet<CellKey>,
     /// The numbers of the last refused lines.
     refused_lines: BTreeSet<u64>,
     unprinted: Vec<RefusedLine>,
@@ -263,10 +266,12 @@ impl ImportReport {
     }
 
     /// Counts a claim that was left out because its value was erased in `cell`.
-    pub(super) fn leave_out_value(&mut self, cell: String) {
+    pub(super) fn leave_out_value(&mut self, cell: ClaimCell<'_>) {
         self.summary.erased += 1;
+        self.left_out_cells.insert(cell.key());
         if self.erased_cells.len() <= ERASED_SHOWN_MAX {
-            self.erased_cells.insert(cell);
+            self.erased_cells
+                .insert(format!("{} {}", cell.subject, cell.predicate));
         }
     }
 

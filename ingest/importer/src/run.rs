@@ -263,12 +263,7 @@ impl ImportRun<'_> {
             were_all_taken: refused == refused_before,
             has_left_out: lock(report).summary.erased > 0,
         };
-        if compared.may_keep_replaced(terms) {
-            self.progress.sink.warn(
-                "before format version 5, a value that is left out replaces nothing, so fewer \
-                 claims may be replaced than the summary says; --prune drops the earlier value",
-            );
-        }
+        compared.note_left_out(&lock(report).left_out_cells);
         self.close(compared, terms)
     }
 

@@ -11,6 +11,7 @@ use api_types::json::{parse_envelope, write_upload_line};
 use common::failure::CommandFailure;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
+use model::editions::{ClaimArchive, cell_of};
 use model::{Assertion, Envelope, InputRefusal, RecordBody, Stamp, acceptance};
 use serde::Deserialize;
 use serde_json::Value;
@@ -398,7 +399,7 @@ impl BatchSender<'_> {
                         && let Some(claim) = record.body().assertion()
                         && (self.sends_rows && code == "erased")
                     {
-                        report.leave_out_value(format!("{} {}", claim.subject, claim.predicate));
+                        report.leave_out_value(cell_of(ClaimArchive::of(claim).claim()));
                         return false;
                     }
                     report.refuse(RefusedLine {

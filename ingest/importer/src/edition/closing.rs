@@ -8,8 +8,8 @@ use crate::shares::ImportShares;
 use api_types::access::SubjectScope;
 use common::failure::CommandFailure;
 use model::record::{
-    Brief, Edition, EditionDating, EditionLists, KeptCells, OpaqueKind as _, PrunedCells, Subject,
-    TableEdition,
+    Brief, CellKey, Edition, EditionDating, EditionLists, KeptCells, OpaqueKind as _, PrunedCells,
+    Subject, TableEdition,
 };
 use model::search::SubjectPart;
 use model::{AgentId, RecordId, SubjectPrefix};
@@ -134,12 +134,12 @@ impl ComparedFile {
         self.sources.values().any(reaches) || (keeps && has_aliases(client))
     }
 
-    /// Whether a claim that was counted as replaced may stay, since its successor was left out.
-    pub(crate) fn may_keep_replaced(&self, terms: ClosingTerms) -> bool {
-        !self.options.lists_replaced
-            && terms.has_left_out
-            && terms.prune.is_none()
-            && self.replaced > 0
+    /// Notes the `cells` in which the node has left out a claim, since its value was erased.
+    pub(crate) fn note_left_out(&mut self, cells: &BTreeSet<CellKey>) {
+        for source in self.sources.values_mut() {
+            let replaced = source.replaced.iter().copied();
+            source.left_out = replaced.filter(|it| cells.contains(it)).collect();
+        }
     }
 
     /// Places each source's share after the edition with which its claims were compared.
@@ -227,6 +227,10 @@ impl ComparedSource {
             lists
                 .lacking
                 .extend(self.lacking.into_iter().chain(self.changed));
+        }
+        if !shape.lists_replaced {
+            // Nothing else says that the file no longer has the earlier values.
+            lists.ended.extend(self.left_out);
         }
         if terms.prune.is_some() && shape.pruning == PrunedCells::Listed {
             lists.ended.extend(self.dropped);

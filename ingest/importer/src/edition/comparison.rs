@@ -96,6 +96,8 @@ pub(super) struct ComparedSource {
     pub changed: Vec<CellKey>,
     /// The cells of any table in which the file's claims replace stored ones.
     pub replaced: Vec<CellKey>,
+    /// Those of `replaced` in which the node has left out a claim of the file.
+    pub left_out: Vec<CellKey>,
     /// The table's cells within `extent` that the file lacks.
     pub lacking: Vec<CellKey>,
     /// The cells with claims that `--prune` drops.
@@ -605,6 +607,7 @@ impl ComparedSource {
             returning: Vec::new(),
             changed: Vec::new(),
             replaced: Vec::new(),
+            left_out: Vec::new(),
             lacking: Vec::new(),
             dropped: Vec::new(),
             emptied: Vec::new(),
