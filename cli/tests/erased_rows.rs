@@ -176,7 +176,20 @@ fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
     import(0, "2025-01-01");
     assert!(cluster.done(0, &["record", "export"]).contains("p://ada"));
     let erase = ["record", "erase", "--subject", "p://ada", "--yes"];
-    cluster.done(1, &[erase.as_slice(), &["--key-dir", keys]].concat());
+    cluster.done(
+        1,
+        &[erase.as_slice(), &["--key-dir", keys, "--no-wait"]].concat(),
+    );
+    until("the nodes go on erasing", || {
+        let has = |node| {
+            cluster
+                .done(node, &["record", "export"])
+                .contains("p://ada")
+        };
+        (!(0..3).any(has))
+            .then_some(())
+            .ok_or("a node has the subject")
+    });
     for (node, date) in [(0, "2025-02-01"), (1, "2025-03-01"), (2, "2025-04-01")] {
         let counts = import(node, date);
         let counts = json!([counts["erased"], counts["refused"], counts["confirmed"]]);

@@ -14,6 +14,7 @@ use api_types::request::{ErasureRequest, SubjectErasureRequest};
 use bulk::BulkTarget;
 use comfy_table::{Cell, CellAlignment};
 use model::RecordId;
+use model::erasure::RULES_SINCE;
 use serde_json::{Value, json};
 use signing::options::record_id;
 use std::time::Duration;
@@ -63,7 +64,7 @@ pub struct EraseCommand {
     pub id: Option<RecordId>,
     /// Erases all claims, votes, retractions, gold standards and aliases about this subject;
     /// repeatable. Without --yes, shows what they are
-    #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["id", "no_wait"])]
+    #[arg(long, value_name = "SUBJECT", conflicts_with = "id")]
     pub subject: Vec<String>,
     /// Erases this subject and all below it, however many. Without --yes, counts their records
     #[arg(long, value_name = "PREFIX", conflicts_with_all = ["id", "subject"])]
@@ -113,6 +114,12 @@ impl EraseCommand {
         let subjects = self.subjects(client)?;
         let is_subject = !subjects.is_empty();
         let is_preview = is_subject && (self.dry_run || !self.yes);
+        if is_subject && !is_preview && self.no_wait && client.format_version()? < RULES_SINCE {
+            return Err(CommandFailure::Usage(format!(
+                "before format version {RULES_SINCE}, a subject is erased only while this command \
+                 runs: leave out --no-wait"
+            )));
+        }
         let (path, name, order) = match (subjects.split_first(), self.id) {
             (Some((subject, also)), _) => (
                 SUBJECT_PATH,
