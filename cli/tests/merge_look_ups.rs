@@ -251,6 +251,27 @@ fn an_order_whose_line_is_refused_keeps_its_shipment_and_its_customer() {
 }
 
 #[test]
+fn an_order_whose_line_is_refused_keeps_its_copy_of_the_customer() {
+    let orders = "order_id,customer_id,total\nO1,C1,10\nO3,C2,30\nO5,C3,50\n";
+    for refused in [&["O1,C1,10"][..], &["O2,C1,20"], &["O1,C1,10", "O2,C1,20"]] {
+        let files = [("orders.csv", orders), ("customers.csv", CUSTOMERS)];
+        let node = merged(&files, "--on customer_id");
+        edit(&node, "orders.csv", "O3", "O2,C1,20\nO3");
+        node.run("merge");
+        for line in refused {
+            edit(&node, "orders.csv", line, &format!("{line},5"));
+        }
+        edit(&node, "customers.csv", "Oslo", "Bergen");
+        for _ in 0..2 {
+            assert_eq!(node.output("merge").status.code(), Some(3));
+            let rows = [row(&node, "C1"), row(&node, "C1~2")];
+            let expected = ["O1,C1,10,Acme,Bergen", "O2,C1,20,Acme,Bergen"];
+            assert_eq!(rows, expected, "{refused:?}");
+        }
+    }
+}
+
+#[test]
 fn the_crosswalk_names_the_joins_that_a_refused_line_keeps() {
     let files = [
         ("orders.csv", ORDERS),

@@ -130,7 +130,7 @@ impl MergeCommand {
         let may_be_unchanged = has_same_pairs && history.has_same_inputs();
         let resolve = || output::resolve_table(client, &plan, &progress);
         let before = may_be_unchanged.then(resolve).transpose()?;
-        history.recall_rows(&mut known, before.as_ref().map(|it| &it.hash))?;
+        history.recall_rows(&plan, &mut known, before.as_ref().map(|it| &it.hash))?;
         known.decided = correcting.decided_values(&new)?;
 
         progress.begin_step("matching");

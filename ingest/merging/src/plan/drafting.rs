@@ -17,7 +17,7 @@ use super::{
     fields,
 };
 use crate::profile::column_values::ColumnValues;
-use crate::profile::{InputRow, SourceProfile, SourceProfiler, SourceTally};
+use crate::profile::{InputRow, RowOmission, SourceProfile, SourceProfiler, SourceTally};
 use crate::rows::key_reading::shown_order;
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
@@ -134,6 +134,10 @@ impl DraftedFile {
         rows.date_order = kept.or_else(|| profiles.find_map(ColumnProfile::date_order));
         rows.key_predicates = rows.key_parts.iter().flatten().cloned().collect();
         rows
+    }
+
+    pub(super) fn has_refused_rows(&self) -> bool {
+        (self.rows.iter()).any(|it| matches!(it.content, Err(RowOmission::Refused(_))))
     }
 
     /// The key of each row that has one. Exact copies of a row count once.

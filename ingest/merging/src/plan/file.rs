@@ -278,6 +278,12 @@ impl PlanFile {
         MatchedRows::of(rows, &self.plan.settings, known, &mut self.candidates)
     }
 
+    /// The sources that have a line which cannot be read.
+    pub(crate) fn refusing_sources(&self) -> impl Iterator<Item = &str> {
+        let refusing = self.surveyed.iter().filter(|it| it.has_refused_rows());
+        refusing.map(|it| it.file.source())
+    }
+
     pub(crate) fn take_rows(&mut self) -> Vec<SourceRows> {
         let files = self.surveyed.iter_mut();
         Vec::from_iter(files.map(|it| it.take_rows(&self.plan.settings)))

@@ -28,6 +28,8 @@ use importer::{
 use matching::CELLS_MAX;
 use model::record::Subject;
 use model::{RecordId, Timestamp};
+use signing::identities::identity_of;
+use signing::key_folder::{KeyFolder, as_read};
 use signing::no_curator;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -114,6 +116,7 @@ impl MergeHistory<'_> {
     /// that the database now has. Give no table if people have joined or parted rows since.
     pub fn recall_rows(
         &self,
+        plan: &PlanFile,
         known: &mut KnownRows,
         table: Option<&blake3::Hash>,
     ) -> Result<(), CommandFailure> {
@@ -122,7 +125,29 @@ impl MergeHistory<'_> {
         if !known.are_stored {
             known.earlier = earlier_rows(self.target.writer.client, &self.prefix)?;
         }
+        for source in plan.refusing_sources() {
+            (known.unpruned).insert(source.to_owned(), self.subjects_of(source)?);
+        }
         Ok(())
+    }
+
+    /// The subjects under the prefix on which a source has claims.
+    fn subjects_of(&self, source: &str) -> Result<BTreeSet<String>, CommandFailure> {
+        let client = self.target.writer.client;
+        let mut subjects = BTreeSet::new();
+        let keys = KeyFolder::new(self.target.keys, true).all_by_agent();
+        for (agent, _) in (keys.iter()).filter(|(_, it)| as_read(&it.name) == as_read(source)) {
+            let terms = [
+                ("prefix", self.prefix.to_string()),
+                ("agent", identity_of(client, *agent)?.to_string()),
+            ];
+            for page in client.statements(&terms) {
+                let mut statements = page?.result.statements;
+                statements.retain(|it| it.cells.iter().any(|cell| cell.claims > 0));
+                subjects.extend(statements.into_iter().map(|it| it.subject));
+            }
+        }
+        Ok(subjects)
     }
 
     /// Stores the rows, and then the aliases that join them. Readers are told that the merge is

@@ -52,7 +52,7 @@ struct RowReasons<'a> {
     sizes: BTreeMap<&'a str, usize>,
     /// The number of things in each merged row, without those that it only looks up.
     own_sizes: BTreeMap<&'a str, usize>,
-    /// The roots of the groups that have a subject of a file with a refused line.
+    /// The roots of the groups in which a row stays only because its file has a refused line.
     with_kept_rows: BTreeSet<&'a str>,
     joins: BTreeMap<&'a str, &'a ProposedAlias>,
     /// The look-ups, by their two subjects.
@@ -176,16 +176,11 @@ impl<'a> RowReasons<'a> {
             let is_own = thing.stored_under().contains(&thing.subject);
             *own_sizes.entry(root(&thing.subject)).or_default() += usize::from(is_own);
         }
-        let refusing = Vec::from_iter(matched.files.iter().filter(|it| it.has_refused_rows()));
-        let is_refusing = |it: &str| refusing.iter().any(|file| it.starts_with(&file.prefix));
-        let things = matched.files.iter().flat_map(|it| &it.things);
-        let present = BTreeSet::from_iter(things.map(|it| &it.subject));
-        let named = matched.aliases.iter().flat_map(|it| [&it.from, &it.to]);
-        let kept = named.filter(|it| is_refusing(it) && !present.contains(it));
+        let kept = matched.files.iter().flat_map(SourceRows::kept_subjects);
         Self {
             matched,
             own_sizes,
-            with_kept_rows: kept.map(root).collect(),
+            with_kept_rows: kept.map(|it| matched.groups.root(it)).collect(),
             ids: table.iter().map(|id| (root(id), id.as_str())).collect(),
             sizes: matched.row_sizes(),
             joins: by_subject(&matched.joins),

@@ -282,10 +282,9 @@ impl<'a> RowGroups<'a> {
         former: &FormerIds<'_>,
         aliases: &BTreeSet<NamePair>,
     ) -> Vec<NamePair> {
-        if !self.files.iter().any(SourceRows::has_refused_rows) {
+        if self.files.iter().all(|it| it.unpruned.is_empty()) {
             return Vec::new();
         }
-        let refusing = Vec::from_iter(self.files.iter().map(SourceRows::has_refused_rows));
         let ids = BTreeMap::from_iter(aliases.iter().map(|it| (&*it.from, &*it.to)));
         let id_of = |subject| {
             let subject = self.by_people.root(subject);
@@ -298,13 +297,11 @@ impl<'a> RowGroups<'a> {
             .flat_map(|(subject, files)| files.iter().map(move |file| (id_of(subject), *file)));
         let present = BTreeSet::from_iter(present);
         let kept = former.of_joined.iter().filter_map(|(from, to)| {
-            let named =
-                (self.files.iter().enumerate()).filter(|(_, it)| from.starts_with(&it.prefix));
-            let (file, _) = named.max_by_key(|(_, it)| it.prefix.len())?;
-            let stays = refusing.get(file) == Some(&true)
-                && (former.existed)(from)
-                && !self.subjects.0.contains_key(from)
-                && self.by_people.root(from) == *from;
+            // A file's copies in the rows of other files keep no join.
+            let keeps =
+                |it: &SourceRows| from.starts_with(&it.prefix) && it.unpruned.contains(*from);
+            let file = self.files.iter().position(keeps)?;
+            let stays = !self.subjects.0.contains_key(from) && self.by_people.root(from) == *from;
             (stays && !present.contains(&(id_of(to), file))).then(|| NamePair {
                 kind: AliasKind::Subject,
                 from: (*from).to_owned(),

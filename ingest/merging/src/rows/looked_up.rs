@@ -8,8 +8,6 @@
 
 use super::MatchedRows;
 use super::references::FileLink;
-use super::source::SourceRows;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Indexes of files in the plan.
@@ -165,47 +163,22 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
         this
     }
 
-    /// Adds the rows that no file has now, but that stay since their file has a refused line. Such
-    /// a row may be joined to one of another file, and is then known by its columns.
+    /// Adds the rows that no file has now, but that stay since their file has a refused line.
     fn add_kept_rows(&mut self) {
-        let files = self.matched.files.iter().enumerate();
-        let mut files = Vec::from_iter(files.filter(|(_, it)| it.has_refused_rows()));
-        files.sort_by_key(|(_, it)| Reverse(it.prefix.len()));
-        for row in self.rows.iter().filter(|_| !files.is_empty()) {
-            let group = self.matched.groups.root(row.subject());
-            let named = (files.iter()).find(|(_, it)| row.subject().starts_with(&it.prefix));
-            if let Some((place, file)) = named.filter(|_| !self.files.contains_key(group)) {
-                self.add_kept_row(row, *place, file);
-            }
-            for (place, file) in &files {
-                if self.has_column_only_of(row, file) {
-                    self.add_kept_row(row, *place, file);
-                }
+        let MatchedRows { files, groups, .. } = self.matched;
+        for (place, file) in files.iter().enumerate() {
+            let kept = file.kept_subjects().into_iter().map(|it| groups.root(it));
+            let kept = BTreeSet::from_iter(kept);
+            for row in self.rows {
+                let Some(group) = kept.get(groups.root(row.subject())) else {
+                    continue;
+                };
+                self.files.entry(group).or_default().insert(place);
+                let id = file.looked_up_by.iter().map(|it| self.text(row, it));
+                let id = id.collect::<Option<Vec<_>>>();
+                self.kept.extend(id.map(|id| ((place, id), row.subject())));
             }
         }
-    }
-
-    fn add_kept_row(&mut self, row: &'t Row, place: usize, file: &SourceRows) {
-        let group = self.matched.groups.root(row.subject());
-        self.files.entry(group).or_default().insert(place);
-        let id = file.looked_up_by.iter().map(|it| self.text(row, it));
-        let id = id.collect::<Option<Vec<_>>>();
-        self.kept.extend(id.map(|id| ((place, id), row.subject())));
-    }
-
-    /// Whether `row` has a cell in a column of `file` that none of its known files has. An id by
-    /// which `file` is looked up may only refer to it.
-    fn has_column_only_of(&self, row: &Row, file: &SourceRows) -> bool {
-        let MatchedRows { files, columns, .. } = self.matched;
-        let known = self.files_of(row.subject()).into_iter();
-        let known = known.filter_map(|it| files.get(it));
-        let known = BTreeSet::from_iter(
-            known
-                .flat_map(|it| &it.predicates)
-                .map(|it| columns.root(it)),
-        );
-        let mut own = (file.passed_predicates()).filter(|it| !known.contains(columns.root(it)));
-        !known.is_empty() && own.any(|it| self.text(row, it).is_some())
     }
 
     fn text(&self, row: &Row, predicate: &str) -> Option<String> {

@@ -64,6 +64,8 @@ pub struct KnownRows {
     /// The aliases that the merge has made, with the ids of their records.
     pub(crate) own: BTreeMap<NamePair, Vec<String>>,
     pub(crate) earlier: EarlierRows,
+    /// For each source with a refused line, the subjects of its claims. None of them is pruned.
+    pub(crate) unpruned: BTreeMap<String, BTreeSet<String>>,
     /// Whether the last run has stored these very rows. `kept` then stands in for `earlier`.
     pub(crate) are_stored: bool,
 }
@@ -135,6 +137,11 @@ pub(crate) fn name_rows(
     for file in files.iter_mut() {
         let count = prefixes.iter().filter(|it| **it == file.prefix).count();
         file.shares_subjects |= count > 1;
+        file.unpruned = known
+            .unpruned
+            .get(&file.source)
+            .cloned()
+            .unwrap_or_default();
     }
     let spellings = match settings.keys_by_value {
         true => shared_key::unify_spellings(files, settings, known),

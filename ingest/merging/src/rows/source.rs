@@ -50,6 +50,8 @@ pub(crate) struct SourceRows {
     /// Maps the index of a thing to those of its exact copies. It is empty if any key has different
     /// things: that file lists events, which are equal only by chance.
     pub(crate) copies: BTreeMap<usize, Vec<usize>>,
+    /// The subjects of the source's earlier claims, if these stay since a line is refused.
+    pub(crate) unpruned: BTreeSet<String>,
 }
 
 /// An input row, with the index of the thing that it describes.
@@ -140,6 +142,7 @@ impl SourceRows {
             inputs,
             copies: copies(&things, mapping.keyless_subject().as_ref()),
             things,
+            unpruned: BTreeSet::new(),
         }
     }
 
@@ -147,9 +150,13 @@ impl SourceRows {
         self.keyless_subject.as_ref() == Some(&thing.written_key)
     }
 
-    pub(crate) fn has_refused_rows(&self) -> bool {
-        let is_refused = |it: &PlacedRow| matches!(it.thing, Err(RowOmission::Refused(_)));
-        self.inputs.iter().any(is_refused)
+    /// The subjects that stay from an earlier edition, although the file has no row for them.
+    pub(crate) fn kept_subjects(&self) -> BTreeSet<&str> {
+        let mut kept = BTreeSet::from_iter(self.unpruned.iter().map(String::as_str));
+        for subject in self.things.iter().flat_map(SourceThing::stored_under) {
+            kept.remove(subject.as_str());
+        }
+        kept
     }
 
     /// The predicates whose values a row gets when it looks up one of these rows.
