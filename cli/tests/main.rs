@@ -63,6 +63,7 @@ mod lists;
 mod local_folder;
 mod log_folder;
 mod login;
+mod long_editions;
 mod long_histories;
 mod long_questions;
 mod lost_log;
