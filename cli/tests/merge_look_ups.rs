@@ -3,10 +3,12 @@
 use crate::merge::{edit, read, row, with_files};
 use crate::support::folder::NodeFolder;
 
-const ORDERS: &str = "order_id,customer_id,total\nO1,C1,10\nO2,C1,20\nO3,C2,30\nO4,C2,40\n";
-const CUSTOMERS: &str = "customer_id,name,city\nC1,Acme,Oslo\nC2,Bor,Rome\nC3,Cob,Lima\n";
+pub(crate) const ORDERS: &str =
+    "order_id,customer_id,total\nO1,C1,10\nO2,C1,20\nO3,C2,30\nO4,C2,40\n";
+pub(crate) const CUSTOMERS: &str =
+    "customer_id,name,city\nC1,Acme,Oslo\nC2,Bor,Rome\nC3,Cob,Lima\n";
 
-fn merged(files: &[(&str, &str)], options: &str) -> NodeFolder {
+pub(crate) fn merged(files: &[(&str, &str)], options: &str) -> NodeFolder {
     let node = with_files();
     files.iter().for_each(|(name, text)| node.write(name, text));
     let names = Vec::from_iter(files.iter().map(|(name, _)| *name)).join(" ");
@@ -15,7 +17,7 @@ fn merged(files: &[(&str, &str)], options: &str) -> NodeFolder {
 }
 
 /// The lines of the merged table after its header, without the subjects' prefix.
-fn lines(node: &NodeFolder) -> Vec<String> {
+pub(crate) fn lines(node: &NodeFolder) -> Vec<String> {
     let table = read(node, "merged.csv").replace("merged://", "");
     table.lines().skip(1).map(str::to_owned).collect()
 }
@@ -172,15 +174,6 @@ fn a_decided_id_also_moves_a_look_up_that_the_plan_does_not_name() {
 }
 
 #[test]
-fn a_customer_whose_line_is_refused_stays_in_her_orders() {
-    let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
-    let before = lines(&node);
-    edit(&node, "customers.csv", "Bor,", "Bor, Inc,");
-    assert_eq!(node.output("merge").status.code(), Some(3));
-    assert_eq!(lines(&node), before);
-}
-
-#[test]
 fn files_that_look_up_the_same_rows_are_still_joined_to_each_other() {
     let orders = "order_id,customer_id,product_id\nO1,C1,P1\nO2,C1,P2\nO3,C2,P2\nO4,C2,P1\n";
     let files = [
@@ -226,79 +219,6 @@ fn a_shipment_goes_to_no_other_order_of_the_same_product() {
     let node = merged(&[("shipments.csv", shipments), ("orders.csv", orders)], "");
     let has_van = |id| row(&node, &format!("orders/{id}")).contains("Ellen");
     assert_eq!([5, 103].map(has_van), [true, false]);
-}
-
-#[test]
-fn an_order_whose_line_is_refused_keeps_its_shipment_and_its_customer() {
-    let shipments = "order_id,van\nO1,A\nO2,B\nO3,C\nO4,D\n";
-    let mut files = [
-        ("orders.csv", ORDERS),
-        ("shipments.csv", shipments),
-        ("customers.csv", CUSTOMERS),
-    ];
-    for _ in 0..2 {
-        for options in ["", "--on order_id"] {
-            let node = merged(&files, options);
-            let before = lines(&node);
-            for (file, line) in [("orders.csv", "O2,C1,20"), ("customers.csv", "Cob,Lima")] {
-                edit(&node, file, line, &format!("{line},5"));
-                assert_eq!(node.output("merge").status.code(), Some(3));
-                assert_eq!(lines(&node), before, "{files:?} {options}");
-            }
-        }
-        files.swap(0, 1);
-    }
-}
-
-#[test]
-fn an_order_whose_line_is_refused_keeps_its_copy_of_the_customer() {
-    let orders = "order_id,customer_id,total\nO1,C1,10\nO3,C2,30\nO5,C3,50\n";
-    for refused in [&["O1,C1,10"][..], &["O2,C1,20"], &["O1,C1,10", "O2,C1,20"]] {
-        let files = [("orders.csv", orders), ("customers.csv", CUSTOMERS)];
-        let node = merged(&files, "--on customer_id");
-        edit(&node, "orders.csv", "O3", "O2,C1,20\nO3");
-        node.run("merge");
-        for line in refused {
-            edit(&node, "orders.csv", line, &format!("{line},5"));
-        }
-        edit(&node, "customers.csv", "Oslo", "Bergen");
-        for _ in 0..2 {
-            assert_eq!(node.output("merge").status.code(), Some(3));
-            let rows = [row(&node, "C1"), row(&node, "C1~2")];
-            let expected = ["O1,C1,10,Acme,Bergen", "O2,C1,20,Acme,Bergen"];
-            assert_eq!(rows, expected, "{refused:?}");
-        }
-    }
-}
-
-#[test]
-fn the_crosswalk_names_the_joins_that_a_refused_line_keeps() {
-    let files = [
-        ("orders.csv", ORDERS),
-        ("shipments.csv", "order_id,van\nO1,A\nO2,B\nO3,C\nO4,D\n"),
-        ("customers.csv", CUSTOMERS),
-    ];
-    let node = merged(&files, "");
-    edit(&node, "orders.csv", "O2,C1,20", "O2,C1,20,5");
-    assert_eq!(node.output("merge").status.code(), Some(3));
-    let crosswalk = read(&node, "merged.crosswalk.csv");
-    let reasons = Vec::from_iter(crosswalk.lines().filter(|it| it.contains("/O2,")));
-    let has = |file: &str, reason: &str| {
-        (reasons.iter()).any(|it| it.starts_with(file) && it.contains(reason))
-    };
-    assert!(has("shipments", "joined in an earlier run"), "{crosswalk}");
-    assert!(has("customers", "looked up"), "{crosswalk}");
-}
-
-#[test]
-fn a_refused_line_does_not_lengthen_the_season_before_its_own() {
-    let pupils = "school,year,pupils\nA,2018/19,100\nA,2019/20,110\nB,2018/19,200\n";
-    let files = [("a.csv", pupils), ("b.csv", "school,head\nA,Ada\nB,Ben\n")];
-    let node = merged(&files, "--on school");
-    let before = lines(&node);
-    edit(&node, "a.csv", "110", "110,5");
-    assert_eq!(node.output("merge").status.code(), Some(3));
-    assert_eq!(lines(&node), before);
 }
 
 #[test]
@@ -513,4 +433,17 @@ fn a_later_file_is_not_joined_to_other_things_by_their_row_numbers() {
     node.write("goods.csv", "id,product\n1,Chair\n2,Desk\n3,Lamp\n");
     node.run("merge merged.toml goods.csv");
     assert_eq!(lines(&node).len(), 7, "{}", read(&node, "merged.csv"));
+}
+
+#[test]
+fn a_later_file_keeps_its_own_id_apart_from_the_id_that_it_looks_up() {
+    let files = [
+        ("customers.csv", "id,name\n1,Alder\n2,Birch\n3,Cedar\n"),
+        ("credit.csv", "id,limit\n1,500\n2,900\n3,100\n"),
+    ];
+    let node = merged(&files, "--on id");
+    let tickets = "id,customer_id,title\n1,3,login\n2,1,mail\n3,3,disk\n4,3,vpn\n";
+    node.write("tickets.csv", tickets);
+    node.run("merge merged.toml tickets.csv");
+    assert_eq!(row(&node, "tickets/2"), "1,Alder,500,2,mail");
 }

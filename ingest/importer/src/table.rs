@@ -616,6 +616,10 @@ fn guess_gold(table: &Table, name: &str) -> Mapping {
 pub(super) fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
     let file = file.display();
     match fault {
+        MappingFault::NoColumn(_) if table.columns.is_empty() && table.rows_ahead() > 0 => {
+            let why = "no row can be read; check that the header names every column";
+            CommandFailure::Refused(format!("{file}: {why}"))
+        }
         MappingFault::NoColumn(name) => {
             CommandFailure::Refused(format!("{file}: {}", no_column(&name, table)))
         }

@@ -71,7 +71,11 @@ impl Mapping {
         let style = PeriodStyle::of(&texts, self.date_order);
         // A mistake in the only line of 2019/20 must not make 2018/19 a year longer.
         let refused = table.first.iter().filter_map(|row| row.shifted.as_deref());
-        let refused = Vec::from_iter(refused.filter_map(|row| self.row_period()?.fill(row)));
+        let refused = Vec::from_iter(
+            refused
+                .flatten()
+                .filter_map(|row| self.row_period()?.fill(row)),
+        );
         texts.extend(refused.iter().map(String::as_str));
         let all = PeriodStyle::of(&texts, self.date_order);
         PeriodStyle {

@@ -36,8 +36,9 @@ pub struct Row {
     pub(crate) is_typed: bool,
     /// Why this row is unreadable, if it is. Other rows are unaffected.
     pub(crate) fault: Option<RowRefusal>,
-    /// The cells of a row that is unreadable because it has too many. Some are in wrong columns.
-    pub(crate) shifted: Option<Box<Self>>,
+    /// The cells of a row that is unreadable because it has too many: the first ones, and the last
+    /// ones. Some are in wrong columns.
+    pub(crate) shifted: Option<Box<[Self; 2]>>,
     /// The complete claim, if the row is already one, as in RDF.
     pub(crate) claim: Option<Value>,
 }

@@ -185,15 +185,15 @@ fn position_note(top: u64, bottom: u64, has_titles: bool) -> Option<String> {
 fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     let mut beyond = cells.iter().skip(names.len());
     // A surplus cell suggests that the row's other cells have shifted.
-    let surplus = beyond.find(|cell| !is_empty(cell)).map(Value::to_string);
-    let row = Row::of_cells(place, names.iter().cloned().zip(cells).collect());
+    let aligned = |cells: Vec<_>| Row::of_cells(place, names.iter().cloned().zip(cells).collect());
+    let Some(surplus) = beyond.find(|cell| !is_empty(cell)).map(Value::to_string) else {
+        return aligned(cells);
+    };
+    let last = Vec::from_iter(cells.iter().skip(cells.len() - names.len()).cloned());
     let expected = "nothing after the last column (a cell with a separator needs quotes)";
-    match surplus {
-        Some(surplus) => Row {
-            shifted: Some(Box::new(row)),
-            ..Row::broken(place, expected, surplus)
-        },
-        None => row,
+    Row {
+        shifted: Some(Box::new([aligned(cells), aligned(last)])),
+        ..Row::broken(place, expected, surplus)
     }
 }
 

@@ -16,6 +16,7 @@ use super::{
     MergePlan, MergeSettings, PlanAddition, PlanEntry, PlannedFile, RepeatedKeys, TablePlace,
     fields,
 };
+use crate::profile::cells::{HeldCell, HeldValue};
 use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, RowOmission, SourceProfile, SourceProfiler, SourceTally};
 use crate::rows::key_reading::shown_order;
@@ -26,6 +27,7 @@ use common::text::harmless;
 use dates::DateOrder;
 use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable, StatedValue};
+use model::record::Text;
 use signing::key_folder::as_read;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -136,8 +138,16 @@ impl DraftedFile {
         rows
     }
 
+    /// Whether a line cannot be read, or has a cell that no claim can hold.
     pub(super) fn has_refused_rows(&self) -> bool {
-        (self.rows.iter()).any(|it| matches!(it.content, Err(RowOmission::Refused(_))))
+        let is_too_long = |cell: &HeldCell| match &cell.value {
+            HeldValue::Text(text) => text.len() > Text::BYTES_MAX,
+            HeldValue::Number(_) => false,
+        };
+        self.rows.iter().any(|row| match &row.content {
+            Ok(content) => content.cells.iter().any(is_too_long),
+            Err(omission) => matches!(omission, RowOmission::Refused(_)),
+        })
     }
 
     /// The key of each row that has one. Exact copies of a row count once.

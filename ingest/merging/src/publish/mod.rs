@@ -27,7 +27,7 @@ use importer::{
 };
 use matching::CELLS_MAX;
 use model::record::Subject;
-use model::{RecordId, Timestamp};
+use model::{AgentId, RecordId, Timestamp};
 use signing::identities::identity_of;
 use signing::key_folder::{KeyFolder, as_read};
 use signing::no_curator;
@@ -122,32 +122,19 @@ impl MergeHistory<'_> {
     ) -> Result<(), CommandFailure> {
         known.are_stored =
             table.is_some_and(|it| self.has_left(it)) && self.target.allow_erased.is_none();
-        if !known.are_stored {
-            known.earlier = earlier_rows(self.target.writer.client, &self.prefix)?;
+        if known.are_stored {
+            return Ok(());
         }
-        for source in plan.refusing_sources() {
-            (known.unpruned).insert(source.to_owned(), self.subjects_of(source)?);
-        }
-        Ok(())
-    }
-
-    /// The subjects under the prefix on which a source has claims.
-    fn subjects_of(&self, source: &str) -> Result<BTreeSet<String>, CommandFailure> {
         let client = self.target.writer.client;
-        let mut subjects = BTreeSet::new();
-        let keys = KeyFolder::new(self.target.keys, true).all_by_agent();
-        for (agent, _) in (keys.iter()).filter(|(_, it)| as_read(&it.name) == as_read(source)) {
-            let terms = [
-                ("prefix", self.prefix.to_string()),
-                ("agent", identity_of(client, *agent)?.to_string()),
-            ];
-            for page in client.statements(&terms) {
-                let mut statements = page?.result.statements;
-                statements.retain(|it| it.cells.iter().any(|cell| cell.claims > 0));
-                subjects.extend(statements.into_iter().map(|it| it.subject));
+        known.earlier = earlier_rows(client, &self.prefix, None)?;
+        for source in plan.refusing_sources() {
+            let keys = KeyFolder::new(self.target.keys, true).all_by_agent();
+            for (agent, _) in (keys.iter()).filter(|(_, it)| as_read(&it.name) == as_read(source)) {
+                let rows = earlier_rows(client, &self.prefix, Some(identity_of(client, *agent)?))?;
+                (known.unpruned.entry(source.to_owned()).or_default().0).extend(rows.0);
             }
         }
-        Ok(subjects)
+        Ok(())
     }
 
     /// Stores the rows, and then the aliases that join them. Readers are told that the merge is
@@ -296,15 +283,20 @@ fn other_subjects(rows: &SourceRows) -> Vec<RowSubjects> {
     tables
 }
 
-/// Reads the cells that sources state under a prefix.
-fn earlier_rows(client: &NodeClient, prefix: &Subject) -> Result<EarlierRows, CommandFailure> {
+/// Reads the cells that sources state under a prefix, or only those of one `source`.
+fn earlier_rows(
+    client: &NodeClient,
+    prefix: &Subject,
+    source: Option<AgentId>,
+) -> Result<EarlierRows, CommandFailure> {
     let mut rows = EarlierRows::default();
     let mut names = SharedNames::default();
     let mut count = 0;
-    let parameters = [
+    let mut parameters = vec![
         ("values", "true".to_owned()),
         ("prefix", prefix.to_string()),
     ];
+    parameters.extend(source.map(|it| ("agent", it.to_string())));
     for page in client.statements(&parameters) {
         let StatementList { result, meta } = page?;
         refuse_damaged(&meta.gaps)?;

@@ -10,6 +10,16 @@ use crate::aliases::{AliasKind, names};
 use matching::{JoinedNames, ProposedAlias};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Stands between a key and the number of a copy that is set aside.
+const COPY_MARK: &str = "~copy";
+
+/// The key that a copy had before it was set aside; any other key is its own.
+pub(super) fn original_key(key: &str) -> &str {
+    let parts = key.rsplit_once(COPY_MARK);
+    let parts = parts.filter(|(_, number)| number.parse::<u64>().is_ok());
+    parts.map_or(key, |(original, _)| original)
+}
+
 /// Gives copies keys of their own where a shared key repeats in several files, so that the
 /// originals can be paired. The first copies of two files then have the same key, and so on.
 pub(super) fn set_aside(files: &mut [SourceRows]) {
@@ -29,7 +39,7 @@ pub(super) fn set_aside(files: &mut [SourceRows]) {
             if let Some(thing) = file.things.get_mut(*index)
                 && repeating_files.get(&thing.key) > Some(&1)
             {
-                thing.key = format!("{}~copy{number}", thing.key);
+                thing.key = format!("{}{COPY_MARK}{number}", thing.key);
                 thing.first_subject.clone_from(&thing.key);
                 thing.subject.clone_from(&thing.key);
             }

@@ -52,8 +52,6 @@ struct RowReasons<'a> {
     sizes: BTreeMap<&'a str, usize>,
     /// The number of things in each merged row, without those that it only looks up.
     own_sizes: BTreeMap<&'a str, usize>,
-    /// The roots of the groups in which a row stays only because its file has a refused line.
-    with_kept_rows: BTreeSet<&'a str>,
     joins: BTreeMap<&'a str, &'a ProposedAlias>,
     /// The look-ups, by their two subjects.
     look_ups: BTreeMap<[&'a str; 2], &'a ProposedAlias>,
@@ -176,11 +174,9 @@ impl<'a> RowReasons<'a> {
             let is_own = thing.stored_under().contains(&thing.subject);
             *own_sizes.entry(root(&thing.subject)).or_default() += usize::from(is_own);
         }
-        let kept = matched.files.iter().flat_map(SourceRows::kept_subjects);
         Self {
             matched,
             own_sizes,
-            with_kept_rows: kept.map(|it| matched.groups.root(it)).collect(),
             ids: table.iter().map(|id| (root(id), id.as_str())).collect(),
             sizes: matched.row_sizes(),
             joins: by_subject(&matched.joins),
@@ -193,13 +189,6 @@ impl<'a> RowReasons<'a> {
     /// The id of the merged row that has a subject's cells; `None` if the table lacks them.
     fn id(&self, subject: &str) -> Option<&'a str> {
         self.ids.get(self.matched.groups.root(subject)).copied()
-    }
-
-    /// Whether a thing's merged row stays joined to one that only a refused line can stand for.
-    fn is_with_kept_row(&self, subject: &str) -> bool {
-        let groups = &self.matched.groups;
-        self.own_sizes.get(groups.root(subject)) == Some(&1)
-            && self.with_kept_rows.contains(groups.root(subject))
     }
 
     /// The score and the reason for which a thing is in the merged row of `host`.
@@ -231,9 +220,6 @@ impl<'a> RowReasons<'a> {
                 .get(host)
                 .filter(|_| !is_member && !is_planned));
         let (score, reason) = match pair {
-            _ if host == subject && self.is_with_kept_row(subject) => {
-                return (None, "joined in an earlier run".to_owned());
-            }
             _ if !is_joined && file.lacks_key(thing) => return (None, "has no key".to_owned()),
             _ if !is_joined => return (None, doubt.unwrap_or_else(|| "no match".to_owned())),
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
@@ -243,6 +229,7 @@ impl<'a> RowReasons<'a> {
                 format!("looked up: same: {}", file.looked_up_by.join(", ")),
             ),
             None if file.shares_subjects => (1.0, "the same key".to_owned()),
+            None if host == subject && !is_member => (1.0, "same: an id in the table".to_owned()),
             None => (1.0, JOINED_BY_PERSON.to_owned()),
         };
         (

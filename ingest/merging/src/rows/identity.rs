@@ -87,13 +87,6 @@ impl<'a> SubjectChooser<'a> {
         BTreeSet::from_iter(rows).len() > 1
     }
 
-    /// The periods of the dated cells that a subject had.
-    pub(super) fn earlier_periods(&self, subject: &str) -> BTreeSet<[Option<i64>; 2]> {
-        let cells = self.earlier.0.get(subject).into_iter().flatten();
-        let periods = cells.map(|cell| cell.period);
-        periods.filter(|it| *it != [None; 2]).collect()
-    }
-
     pub(super) fn reserve<'s>(&mut self, subjects: impl Iterator<Item = &'s String>) {
         self.taken.extend(subjects.cloned());
     }

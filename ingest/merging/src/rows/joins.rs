@@ -275,42 +275,6 @@ impl<'a> RowGroups<'a> {
         (aliases, kept)
     }
 
-    /// The former joins of the rows that no file has now, and that stay since their file has a
-    /// refused line. A join ends if another row of that file has taken the row's place.
-    pub(super) fn kept_aliases(
-        &self,
-        former: &FormerIds<'_>,
-        aliases: &BTreeSet<NamePair>,
-    ) -> Vec<NamePair> {
-        if self.files.iter().all(|it| it.unpruned.is_empty()) {
-            return Vec::new();
-        }
-        let ids = BTreeMap::from_iter(aliases.iter().map(|it| (&*it.from, &*it.to)));
-        let id_of = |subject| {
-            let subject = self.by_people.root(subject);
-            ids.get(subject).copied().unwrap_or(subject)
-        };
-        let present = self
-            .subjects
-            .0
-            .iter()
-            .flat_map(|(subject, files)| files.iter().map(move |file| (id_of(subject), *file)));
-        let present = BTreeSet::from_iter(present);
-        let kept = former.of_joined.iter().filter_map(|(from, to)| {
-            // A file's copies in the rows of other files keep no join.
-            let keeps =
-                |it: &SourceRows| from.starts_with(&it.prefix) && it.unpruned.contains(*from);
-            let file = self.files.iter().position(keeps)?;
-            let stays = !self.subjects.0.contains_key(from) && self.by_people.root(from) == *from;
-            (stays && !present.contains(&(id_of(to), file))).then(|| NamePair {
-                kind: AliasKind::Subject,
-                from: (*from).to_owned(),
-                to: id_of(to).to_owned(),
-            })
-        });
-        kept.collect()
-    }
-
     /// The files that state `subject`.
     fn files_of(&self, subject: &str) -> impl Iterator<Item = &SourceRows> {
         let files = self.subjects.0.get(subject).into_iter().flatten();

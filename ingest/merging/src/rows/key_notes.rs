@@ -1,5 +1,6 @@
 //! Tells why keys that look alike have joined no rows, or join them only now. No I/O.
 
+use super::copies::original_key;
 use super::identity::EarlierRows;
 use super::shared_key::KeyCase;
 use super::source::SourceRows;
@@ -31,7 +32,7 @@ pub(super) fn on_spellings(ids: &BTreeSet<String>) -> Option<String> {
 /// The note on the rows that had two spellings of a key as their subjects, and now have one.
 pub(super) fn on_new_joins(files: &[SourceRows], earlier: &EarlierRows) -> Option<String> {
     let things = files.iter().flat_map(|it| &it.things);
-    let respelled = things.filter(|it| it.written_key != it.key);
+    let respelled = things.filter(|it| it.written_key != original_key(&it.key));
     let pairs = respelled.map(|it| [&it.written_key, &it.key]);
     let pairs =
         BTreeSet::from_iter(pairs.filter(|it| it.iter().all(|it| earlier.0.contains_key(*it))));

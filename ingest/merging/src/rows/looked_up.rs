@@ -52,8 +52,6 @@ struct LookUpSearch<'t, Row> {
     files: BTreeMap<&'t str, FileSet>,
     /// The rows that matching has found for each group, each as its file and its subject.
     found: BTreeMap<&'t str, Vec<(usize, &'t str)>>,
-    /// The subjects of the rows that stay from an earlier edition, by their files and ids.
-    kept: BTreeMap<(usize, Vec<String>), &'t str>,
 }
 
 /// The look-ups of one row so far. It takes at most one row from each file.
@@ -150,7 +148,6 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
             indexes: names.zip(0..).collect(),
             files: BTreeMap::new(),
             found: BTreeMap::new(),
-            kept: BTreeMap::new(),
         };
         for (file, subject) in matched.stored_subjects() {
             this.files.entry(root(subject)).or_default().insert(file);
@@ -159,26 +156,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
                 found.push((file, subject));
             }
         }
-        this.add_kept_rows();
         this
-    }
-
-    /// Adds the rows that no file has now, but that stay since their file has a refused line.
-    fn add_kept_rows(&mut self) {
-        let MatchedRows { files, groups, .. } = self.matched;
-        for (place, file) in files.iter().enumerate() {
-            let kept = file.kept_subjects().into_iter().map(|it| groups.root(it));
-            let kept = BTreeSet::from_iter(kept);
-            for row in self.rows {
-                let Some(group) = kept.get(groups.root(row.subject())) else {
-                    continue;
-                };
-                self.files.entry(group).or_default().insert(place);
-                let id = file.looked_up_by.iter().map(|it| self.text(row, it));
-                let id = id.collect::<Option<Vec<_>>>();
-                self.kept.extend(id.map(|id| ((place, id), row.subject())));
-            }
-        }
     }
 
     fn text(&self, row: &Row, predicate: &str) -> Option<String> {
@@ -253,8 +231,7 @@ impl<'t, Row: ResolvedRow> LookUpSearch<'t, Row> {
                     .iter()
                     .map(shown)
                     .collect::<Option<Vec<_>>>()?;
-                let target = link.row_of(&id);
-                let target = target.or_else(|| self.kept.get(&(link.to, id)).copied())?;
+                let target = link.row_of(&id)?;
                 let is_taken = !is_refused(row, target) && !is_refused(host.row, target);
                 is_taken.then_some((link.to, target))
             });

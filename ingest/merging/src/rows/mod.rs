@@ -14,6 +14,7 @@ mod rare_cells;
 mod references;
 pub(crate) mod shared_key;
 pub(crate) mod source;
+mod stale;
 #[cfg(test)]
 mod tests;
 mod widened;
@@ -64,8 +65,8 @@ pub struct KnownRows {
     /// The aliases that the merge has made, with the ids of their records.
     pub(crate) own: BTreeMap<NamePair, Vec<String>>,
     pub(crate) earlier: EarlierRows,
-    /// For each source with a refused line, the subjects of its claims. None of them is pruned.
-    pub(crate) unpruned: BTreeMap<String, BTreeSet<String>>,
+    /// For each source with a refused line, its own part of `earlier`. None of that is pruned.
+    pub(crate) unpruned: BTreeMap<String, EarlierRows>,
     /// Whether the last run has stored these very rows. `kept` then stands in for `earlier`.
     pub(crate) are_stored: bool,
 }
@@ -137,11 +138,6 @@ pub(crate) fn name_rows(
     for file in files.iter_mut() {
         let count = prefixes.iter().filter(|it| **it == file.prefix).count();
         file.shares_subjects |= count > 1;
-        file.unpruned = known
-            .unpruned
-            .get(&file.source)
-            .cloned()
-            .unwrap_or_default();
     }
     let spellings = match settings.keys_by_value {
         true => shared_key::unify_spellings(files, settings, known),
@@ -179,6 +175,7 @@ impl MatchedRows {
         known: &mut KnownRows,
         candidates: &mut CandidateCache,
     ) -> Self {
+        stale::add(&mut files, settings, known);
         let (unpaired_keys, spellings) = name_rows(&mut files, settings, known);
         let parted_by_case = shared_key::parted_by_case(&files, &known.earlier);
         // Only the subjects are needed from here on, and matching needs the memory.
@@ -239,10 +236,7 @@ impl MatchedRows {
         };
         let existed = |it: &str| known.earlier.0.contains_key(it);
         let former = known.former_ids(&existed);
-        let (mut aliases, ids) = groups.aliases(&former, is_stored);
-        let mut kept = groups.kept_aliases(&former, &aliases);
-        kept.retain(|it| !known.refused.contains(it) && !known.refused.contains(&it.reversed()));
-        aliases.extend(kept);
+        let (aliases, ids) = groups.aliases(&former, is_stored);
         for thing in files.iter_mut().flat_map(|it| &mut it.things) {
             if thing.stored_under().iter().any(|it| hosts.contains_key(it)) {
                 let further = |it| {

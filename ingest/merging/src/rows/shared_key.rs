@@ -163,18 +163,6 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
                 periods: thing.periods(),
             });
         }
-        // A row that stays because of a refused line keeps its copies too.
-        for subject in file.kept_subjects() {
-            let key = without_number(subject);
-            if repeats(index, key) {
-                let of_key = hosts.entry(key.to_owned()).or_default();
-                let row = RepeatedRow {
-                    subject: subject.to_owned(),
-                    periods: chooser.earlier_periods(subject),
-                };
-                of_key.insert(if subject == key { 0 } else { of_key.len() }, row);
-            }
-        }
     }
     for (index, file) in files
         .iter_mut()
@@ -234,12 +222,7 @@ fn repeating_files(
             continue;
         }
         // The file that repeated the key is the one in whose columns the earlier rows differed.
-        let keeps = |index: &usize| {
-            files
-                .get(*index)
-                .is_some_and(|it| it.unpruned.contains(key))
-        };
-        let with_key = (counts.iter()).filter(|(index, it)| it.contains_key(key) || keeps(index));
+        let with_key = counts.iter().filter(|(_, it)| it.contains_key(key));
         let index = with_key.map(|(index, _)| *index).min_by_key(|index| {
             let own = predicates.entry(*index).or_insert_with(|| {
                 let things = files.get(*index).into_iter().flat_map(|it| &it.things);

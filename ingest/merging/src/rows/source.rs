@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const NUMBER_MARK: char = '~';
 
 /// The rows of one file of the plan.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SourceRows {
     pub(crate) source: String,
     /// The prefix of the source's subjects.
@@ -50,12 +50,10 @@ pub(crate) struct SourceRows {
     /// Maps the index of a thing to those of its exact copies. It is empty if any key has different
     /// things: that file lists events, which are equal only by chance.
     pub(crate) copies: BTreeMap<usize, Vec<usize>>,
-    /// The subjects of the source's earlier claims, if these stay since a line is refused.
-    pub(crate) unpruned: BTreeSet<String>,
 }
 
 /// An input row, with the index of the thing that it describes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PlacedRow {
     pub(crate) table: usize,
     pub(crate) number: u64,
@@ -64,7 +62,7 @@ pub(crate) struct PlacedRow {
 }
 
 /// One thing as a source describes it, in one input row or in several.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SourceThing {
     /// The subject that the plan's template gives the thing.
     pub(crate) written_key: String,
@@ -142,7 +140,6 @@ impl SourceRows {
             inputs,
             copies: copies(&things, mapping.keyless_subject().as_ref()),
             things,
-            unpruned: BTreeSet::new(),
         }
     }
 
@@ -150,13 +147,10 @@ impl SourceRows {
         self.keyless_subject.as_ref() == Some(&thing.written_key)
     }
 
-    /// The subjects that stay from an earlier edition, although the file has no row for them.
-    pub(crate) fn kept_subjects(&self) -> BTreeSet<&str> {
-        let mut kept = BTreeSet::from_iter(self.unpruned.iter().map(String::as_str));
-        for subject in self.things.iter().flat_map(SourceThing::stored_under) {
-            kept.remove(subject.as_str());
-        }
-        kept
+    /// Adds things that no input row describes.
+    pub(super) fn add_things(&mut self, rows: Vec<RowContent>) {
+        self.things.extend(rows.into_iter().map(SourceThing::of));
+        self.copies = copies(&self.things, self.keyless_subject.as_ref());
     }
 
     /// The predicates whose values a row gets when it looks up one of these rows.
@@ -292,7 +286,9 @@ fn copies(things: &[SourceThing], keyless: Option<&String>) -> BTreeMap<usize, V
     {
         match *originals.entry(&thing.key).or_insert((index, &thing.cells)) {
             (original, _) if original == index => {}
-            (original, cells) if *cells == thing.cells => {
+            (original, cells)
+                if BTreeSet::from_iter(cells) == BTreeSet::from_iter(&thing.cells) =>
+            {
                 copies.entry(original).or_default().push(index)
             }
             _ => return BTreeMap::new(),
