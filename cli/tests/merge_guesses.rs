@@ -497,3 +497,52 @@ fn a_day_in_a_column_name_that_is_read_only_in_part_is_reported() {
         }
     }
 }
+
+#[test]
+fn no_sign_rounding_or_name_hides_a_column() {
+    let cases = [
+        ("rating", ["AA+", "A-", "BBB+"], ["AA-", "A+", "BBB"]),
+        ("price", ["$10", "$17", "$24"], ["€10", "€17", "€24"]),
+        ("result", ["<10", "<17", "<24"], [">10", ">17", ">24"]),
+        ("cost", ["55", "120", "80"], ["54.7", "119.5", "80.3"]),
+        ("motto", ["ash", "elm", "oak"], ["pike", "cod", "ray"]),
+    ];
+    for (name, one, other) in cases {
+        let node = with_files();
+        for (file, values) in [("a.csv", one), ("b.csv", other)] {
+            let row = |at: usize| format!("K{at},{}", values[at % 3]);
+            write(&node, file, &format!("code,{name}"), 9, row);
+        }
+        let done = node.json("merge a.csv b.csv --on code");
+        assert_eq!(done["separate_columns"][0]["file"], "b.csv", "{done}");
+        assert_eq!(row(&node, "K1"), format!("K1,{},{}", one[1], other[1]));
+    }
+}
+
+#[test]
+fn the_figure_of_a_year_hides_none_of_its_quarters() {
+    let node = with_files();
+    write(&node, "a.csv", "code,year,sales", 4, |at| {
+        format!("K{},{},{}", at / 2, 2019 + at % 2, 4_000 + at)
+    });
+    write(&node, "b.csv", "code,period,sales", 8, |at| {
+        format!("K{},2019-Q{},{}", at / 4, at % 4 + 1, 1_000 + at)
+    });
+    node.run("merge a.csv b.csv --on code");
+    assert!(read(&node, "merged.csv").contains("2019-Q2,K1,4002,1005"));
+}
+
+#[test]
+fn the_summary_names_a_column_that_a_later_edition_disputes_in_most_rows() {
+    let node = with_files();
+    let votes = |first: usize| move |at| format!("K{at},{}", first + 77 * at);
+    write(&node, "a.csv", "code,votes", 8, votes(1_000));
+    write(&node, "b.csv", "code,votes", 1, votes(1_500));
+    assert!(
+        !node
+            .run("merge a.csv b.csv --on code")
+            .contains("most rows")
+    );
+    write(&node, "b.csv", "code,votes", 8, votes(1_500));
+    assert!(node.run("merge").contains("votes differs in most rows"));
+}

@@ -157,6 +157,9 @@ impl RowComparer {
                 let b = self.units.convert(b, [other.unit, one.unit]);
                 Some(self.numbers[one.column as usize].similarity(a, b))
             }
+            (None, None) if one.value == other.value && one.signs != other.signs => {
+                Some(MISTYPED_SIMILARITY)
+            }
             _ if one.value == other.value => Some(1.0),
             _ if [one.shape, other.shape] == [ValueShape::Day; 2] => {
                 // Among such dates, one with another digit is just another row's date.

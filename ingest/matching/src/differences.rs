@@ -4,7 +4,7 @@
 //! two columns hold one thing.
 
 use crate::comparison::RowComparer;
-use crate::table::TableCell;
+use crate::table::{PeriodEnds, TableCell};
 
 /// The most decimal places to which a number is taken to be rounded.
 const PLACES_MAX: i32 = 12;
@@ -35,13 +35,25 @@ pub(crate) fn differences<'a>(
         .flat_map(|&[row, twin]| [Some([row, twin]), (row != twin).then_some([twin, row])]);
     both_ways.flatten().flat_map(move |pair| {
         let [row, twin] = pair.map(|it| &rows[it as usize]);
-        let start = row.cells.partition_point(|it| it.column < own);
-        let cells = row.cells[start..].iter();
-        let cells = cells.take_while(move |it| it.column == own);
-        let pairs = cells.filter_map(move |it| Some([it, twin.cell((other, it.period))?]));
+        let pairs = row.cells_of(own).filter_map(move |cell| {
+            // A year's value would hide those of its quarters.
+            let overlapping = || {
+                let period = |it: &TableCell| comparer.table.periods[it.period as usize];
+                (twin.cells_of(other)).find(|it| overlap([period(cell), period(it)]))
+            };
+            Some([cell, twin.cell((other, cell.period)).or_else(overlapping)?])
+        });
         let telling = pairs.filter(|pair| pair.iter().any(|it| it.number != Some(0.0)));
         telling.map(|pair| !are_equal(comparer, pair))
     })
+}
+
+/// Whether two periods share any time. Undated values overlap nothing.
+fn overlap([one, other]: [PeriodEnds; 2]) -> bool {
+    let precedes = |[_, end]: PeriodEnds, [start, _]: PeriodEnds| {
+        end.zip(start).is_some_and(|(end, start)| end <= start)
+    };
+    ![one, other].contains(&[None; 2]) && !precedes(one, other) && !precedes(other, one)
 }
 
 fn are_equal(comparer: &RowComparer, [one, other]: [&TableCell; 2]) -> bool {
@@ -50,8 +62,10 @@ fn are_equal(comparer: &RowComparer, [one, other]: [&TableCell; 2]) -> bool {
         numbers.is_some_and(|(rounded, exact)| is_rounding(rounded, exact))
     };
     match one.number.and(other.number) {
+        // A bare number may be in any currency.
+        Some(_) if one.signs != other.signs && one.signs.min(other.signs) > 0 => false,
         Some(_) => is_rounded(one, other) || is_rounded(other, one),
-        None => one.value == other.value,
+        None => (one.value, one.signs) == (other.value, other.signs),
     }
 }
 
@@ -62,7 +76,7 @@ fn is_rounding(rounded: f64, exact: f64) -> bool {
     let scale = scales.find(|scale| is_whole(rounded * scale));
     let step = scale.unwrap_or(10_f64.powi(PLACES_MAX)).recip();
     // Zero is a rounding of any small figure, and a small whole number of many.
-    rounded == exact || (rounded - exact).abs() <= (step / 2.0).min(exact.abs() / 100.0)
+    rounded == exact || (rounded - exact).abs() <= (step / 2.0).min(exact.abs() / 500.0)
 }
 
 #[test]
@@ -75,6 +89,7 @@ fn a_number_equals_its_rounding_and_no_figure_near_it() {
         (1.01, 1.02, false),
         (0.0, 0.04, false),
         (3.0, 3.4, false),
+        (120.0, 119.5, false),
     ] {
         assert_eq!(is_rounding(rounded, exact), expected, "{rounded} {exact}");
     }

@@ -17,7 +17,7 @@ const QUOTED_CHARS_MAX: usize = 60;
 const EXACT_DIGITS_MAX: usize = 15;
 
 /// The inclusive start and exclusive end of a period; `None` if unbounded.
-type PeriodEnds = [Option<i64>; 2];
+pub(crate) type PeriodEnds = [Option<i64>; 2];
 
 /// One value from one source, as input for matching.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +67,7 @@ pub(crate) struct FinishedTable {
     pub(crate) sources: Vec<String>,
     pub(crate) units: Vec<String>,
     pub(crate) vocabulary: Vocabulary,
+    pub(crate) periods: Vec<PeriodEnds>,
     /// The index of the unbounded period, which undated values use; `None` if there are no such
     /// values.
     pub(crate) all_time: Option<u32>,
@@ -97,6 +98,8 @@ pub(crate) struct TableCell {
     /// A hash that equal values share: texts that differ only in case, accents, spaces and signs,
     /// and whole numbers that differ only in leading zeros.
     pub(crate) value: u64,
+    /// A hash of the signs that change the meaning of the text or the unit, as in `A+` and `A-`.
+    pub(crate) signs: u16,
     pub(crate) shape: ValueShape,
     pub(crate) number: Option<f64>,
     /// The beginning of a text as it is written; empty for a number.
@@ -175,6 +178,10 @@ impl RowTable {
                 Some(number) => words::hash(number.to_le_bytes()),
                 None => words::hash(self.vocabulary.letters(&words)),
             },
+            signs: match cell.value {
+                StatedValue::Text(text) => words::telling_signs(text),
+                StatedValue::Number(_) => words::telling_signs(cell.unit),
+            },
             shape: ValueShape::of(cell.value, number),
             quoted: cell.value.quoted().into(),
             words,
@@ -204,8 +211,10 @@ impl RowTable {
             texts.push(&mut *cell.words);
         }
         columns.values_mut().for_each(|texts| words::weigh(texts));
+        let periods = self.periods.iter().map(|(ends, number)| (*number, *ends));
         FinishedTable {
             rows,
+            periods: BTreeMap::from_iter(periods).into_values().collect(),
             vocabulary: self.vocabulary,
             columns: self.columns,
             sources: by_number(self.sources),
@@ -277,6 +286,12 @@ impl TableRow {
     pub(crate) fn cell(&self, place: (u32, u32)) -> Option<&TableCell> {
         let at = self.cells.partition_point(|it| it.place() < place);
         self.cells.get(at).filter(|it| it.place() == place)
+    }
+
+    /// The cells of a column.
+    pub(crate) fn cells_of(&self, column: u32) -> impl Iterator<Item = &TableCell> {
+        let start = self.cells.partition_point(|it| it.column < column);
+        (self.cells[start..].iter()).take_while(move |it| it.column == column)
     }
 
     /// Inserts a cell, and returns whether it was kept. The values of a column and period are

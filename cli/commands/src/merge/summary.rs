@@ -244,6 +244,16 @@ impl MergeSummary<'_> {
                 largest(contested)
             ));
         }
+        // A later edition may show that the plan has merged two different columns.
+        let rivals = contested
+            .iter()
+            .filter(|(_, cells)| 2 * **cells > self.table.rows.max(2));
+        lines.extend(rivals.map(|(column, _)| {
+            format!(
+                "{column} differs in most rows: to see the values of each file, give its column a \
+                 predicate of its own in the plan"
+            )
+        }));
         if !widened.is_empty() {
             lines.push(format!(
                 "{} with a list, of which another file has one item; most in {}",
@@ -371,6 +381,11 @@ fn dropped(import: &SourceImport, rows: &FileRowCounts) -> String {
             "in dropped rows",
         ),
         (import.summary.erased, "value", "erased"),
+        (
+            import.summary.refused.saturating_sub(rows.refused),
+            "value",
+            "refused",
+        ),
     ])
 }
 

@@ -3,7 +3,7 @@
 use super::drafting::DraftedFile;
 use super::rivals::{SeparateColumn, reason_to_part};
 use super::{PlanAddition, PlanEntry, inline_rule};
-use intake::{ClaimedColumn, ColumnRule, PredicateOrigin, Template};
+use intake::{ClaimedColumn, ColumnRule, PredicateOrigin, Template, is_id};
 use matching::SourceColumn;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,12 +53,14 @@ pub(super) fn name_columns(
     files: &mut [DraftedFile],
     groups: Vec<Vec<SourceColumn>>,
 ) -> Vec<MergedColumn> {
-    let planned = &PlannedPredicates::of(files);
+    let mut planned = PlannedPredicates::of(files);
     let groups = groups
         .into_iter()
         .filter_map(|it| ColumnGroup::of(it, files));
     let groups = groups.flat_map(|it| it.without_rivals(files));
-    let mut groups = Vec::from_iter(groups.flat_map(|it| it.split(planned)));
+    // The columns that link two files come last, and have the first right to a planned predicate.
+    let mut groups = Vec::from_iter(groups.rev().flat_map(|it| it.split(&mut planned)));
+    let planned = &planned;
     groups.sort_by_key(|group| group.0.first().map(|it| it.position));
     let mut namesakes = BTreeMap::<_, usize>::new();
     for group in groups.iter().filter(|it| it.lead().rival.is_none()) {
@@ -99,6 +101,7 @@ pub(super) fn name_columns(
             separate: Vec::new(),
         });
     }
+    note_namesakes(&mut groups);
     let predicates = Vec::from_iter(merged.iter().map(|it| it.predicate.clone()));
     for (group, own) in groups.iter().zip(&mut merged) {
         let others = groups.iter().zip(&predicates);
@@ -112,6 +115,28 @@ pub(super) fn name_columns(
     merged
 }
 
+/// Makes each new column that was not matched with the first one of its name a rival of that one,
+/// so that the user learns how to merge them. Each file may have ids of its own.
+fn note_namesakes(groups: &mut [ColumnGroup]) {
+    let mut firsts = BTreeMap::new();
+    for group in groups.iter_mut().filter(|it| !is_id(&it.plain_name())) {
+        let files = BTreeSet::from_iter(group.0.iter().map(|it| it.position[0]));
+        let (position, first_files) = firsts
+            .entry(group.plain_name())
+            .or_insert_with(|| (group.lead().position, files.clone()));
+        let new = group
+            .0
+            .iter_mut()
+            .filter(|it| !it.is_settled && it.has_header);
+        for member in new.filter(|_| files.is_disjoint(first_files)) {
+            member.rival.get_or_insert_with(|| RivalColumn {
+                position: *position,
+                reason: "they have only their name in common".to_owned(),
+            });
+        }
+    }
+}
+
 impl PlannedPredicates {
     fn of(files: &[DraftedFile]) -> Self {
         let of_file = |file: &DraftedFile| {
@@ -122,6 +147,12 @@ impl PlannedPredicates {
             kept.map(|it| it.predicate.clone()).collect()
         };
         Self(files.iter().map(of_file).collect())
+    }
+
+    /// Gives `predicate` to `member` if that is a new column. Returns false if it is taken.
+    fn take(&mut self, member: &GroupMember, predicate: &str) -> bool {
+        let own = self.0.get_mut(member.position[0]);
+        member.is_settled || own.is_none_or(|it| it.insert(predicate.to_owned()))
     }
 
     /// Whether `member` is a new column, and another column of its file already has `predicate`.
@@ -239,14 +270,11 @@ impl ColumnGroup {
 
     /// Splits a group of matched columns so that no file gets one predicate twice: a new column
     /// moves to a second group if another column of its file already has this group's predicate.
-    fn split(self, planned: &PlannedPredicates) -> impl Iterator<Item = Self> {
+    fn split(self, planned: &mut PlannedPredicates) -> impl Iterator<Item = Self> + use<> {
         let lead = self.lead();
         let predicate = lead.is_settled.then(|| lead.matched.name.clone());
-        let is_barred = |it: &GroupMember| {
-            predicate
-                .as_ref()
-                .is_some_and(|name| planned.is_taken(it, name))
-        };
+        let is_barred =
+            |it: &GroupMember| (predicate.as_ref()).is_some_and(|name| !planned.take(it, name));
         let (barred, others) = self.0.into_iter().partition(is_barred);
         [others, barred]
             .into_iter()
