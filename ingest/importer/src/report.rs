@@ -275,6 +275,14 @@ impl ImportReport {
         }
     }
 
+    /// Moves what `other` has left out into this report.
+    pub(super) fn take_left_out(&mut self, other: &mut Self) {
+        self.summary.erased += std::mem::take(&mut other.summary.erased);
+        self.erased_subjects.append(&mut other.erased_subjects);
+        self.erased_cells.append(&mut other.erased_cells);
+        self.left_out_cells.append(&mut other.left_out_cells);
+    }
+
     /// Says which erased subjects and values the input still has; `None` if it has none.
     pub(super) fn erased_note(&self) -> Option<String> {
         let mut all = self.erased_subjects.iter().chain(&self.erased_cells);

@@ -7,7 +7,7 @@ use super::edition::{
 };
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
-use super::report::RefusedLine;
+use super::report::{ImportReport, RefusedLine};
 use super::rulings::ExportedRulings;
 use super::send::{BatchSender, OwnRecords, SendItem, SendPayload, refused};
 use super::sign::{LineSigner, UnsentReason};
@@ -231,9 +231,10 @@ impl ImportRun<'_> {
             summary.replaced += compared.replaced;
             summary.refused
         };
+        let is_repeated = compared.repeats_editions(&self.signer.shares);
         let held = &mut compared.held;
         let count = held.count(HeldFate::Changed) + held.count(HeldFate::Extending);
-        if count > 0 {
+        if count > 0 && !(is_repeated && self.leaves_out_all(held)?) {
             self.progress.sink.begin_count(Some(count));
             self.file = None; // held claims may come from any file
             self.send_batches(|run, queue| run.queue_held(held, queue))?;
@@ -311,6 +312,41 @@ impl ImportRun<'_> {
         summary.existing += confirmed;
         summary.confirmed += confirmed;
         Ok(())
+    }
+
+    /// Asks the node whether it leaves out all changed claims as erased, and counts them if so. A
+    /// repeated file then needs no entry in the history.
+    fn leaves_out_all(&self, held: &mut HeldClaims) -> Result<bool, CommandFailure> {
+        let trial = Mutex::new(ImportReport::default());
+        let sender = BatchSender {
+            dry_run: true,
+            report: &trial,
+            journal: None,
+            ..*self.sender
+        };
+        let mut claims = held.read_changed().map_err(no_temporary_file)?.peekable();
+        let (mut batch, mut batch_bytes, mut count) = (Vec::new(), 0, 0);
+        while let Some(claim) = claims.next() {
+            let HeldClaim {
+                line, read, bytes, ..
+            } = claim.map_err(no_temporary_file)?;
+            batch.extend(
+                self.signer
+                    .unmarked(read)
+                    .map(|payload| SendItem { line, payload }),
+            );
+            (batch_bytes, count) = (batch_bytes + bytes, count + 1);
+            let is_full = batch.len() >= BATCH_LINES_MAX || batch_bytes >= BATCH_BYTES_MAX;
+            if is_full || claims.peek().is_none() {
+                sender.deliver(std::mem::take(&mut batch))?;
+                batch_bytes = 0;
+                if lock(&trial).summary.erased < count {
+                    return Ok(false);
+                }
+            }
+        }
+        lock(self.sender.report).take_left_out(&mut lock(&trial));
+        Ok(true)
     }
 
     /// Queues the buffered claims that must be sent.

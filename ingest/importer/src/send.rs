@@ -11,7 +11,7 @@ use api_types::json::{parse_envelope, write_upload_line};
 use common::failure::CommandFailure;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
-use model::editions::{ClaimArchive, cell_of};
+use model::editions::{ClaimArchive, EditionMark, cell_of};
 use model::{Assertion, Envelope, InputRefusal, RecordBody, Stamp, acceptance};
 use serde::Deserialize;
 use serde_json::Value;
@@ -111,6 +111,18 @@ struct SignedLine {
 }
 
 impl SignedLine {
+    /// The claim, if this import has signed it, or an earlier one whose export this is.
+    fn imported_claim(&self) -> Option<Assertion> {
+        match &self.record {
+            SignedRecord::Claim(record) => record.body().assertion().cloned(),
+            SignedRecord::Text(line) => {
+                let record = parse_envelope(line, None).ok()?;
+                let claim = record.body().assertion()?;
+                EditionMark::of_claim(claim).map(|_| claim.clone())
+            }
+        }
+    }
+
     /// Whether this is a source record that the import has made for its claims.
     fn is_source(&self) -> bool {
         let (SignedRecord::Text(line), false) = (&self.record, self.is_counted) else {
@@ -395,11 +407,11 @@ impl BatchSender<'_> {
                 }) => {
                     // With editions, each import signs new records, so it is the value that was
                     // erased.
-                    if let SignedRecord::Claim(record) = &signed.record
-                        && let Some(claim) = record.body().assertion()
-                        && (self.sends_rows && code == "erased")
+                    if self.sends_rows
+                        && code == "erased"
+                        && let Some(claim) = signed.imported_claim()
                     {
-                        report.leave_out_value(cell_of(ClaimArchive::of(claim).claim()));
+                        report.leave_out_value(cell_of(ClaimArchive::of(&claim).claim()));
                         return false;
                     }
                     report.refuse(RefusedLine {

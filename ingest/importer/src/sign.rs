@@ -249,6 +249,14 @@ impl LineSigner {
             .chain([claim]))
     }
 
+    /// Returns a claim ready for signing, without beginning an edition.
+    pub(super) fn unmarked(&self, read: ReadClaim) -> Option<SendPayload> {
+        let claim = Box::new(read.assertion);
+        let source = self.by_key.get(claim.authors.as_slice().first()?)?;
+        let key = Arc::clone(&source.key);
+        Some(SendPayload::Claim(Box::new(ImportedClaim { claim, key })))
+    }
+
     /// The titles of the cited source records that are withdrawn, among the first that may be old.
     pub(super) fn withdrawn_titles(&self) -> impl Iterator<Item = &str> {
         let has_past = |key: &AgentId| self.by_key.get(key).is_some_and(|it| it.has_past);

@@ -4,7 +4,7 @@ use super::comparison::{ComparedFile, ComparedSource, ListingEnd};
 use super::{PruneScope, narrow_prefix};
 use crate::access_rights::AccessRights;
 use crate::changed_answers::has_aliases;
-use crate::shares::ImportShares;
+use crate::shares::{ImportShares, SourceShare};
 use api_types::access::SubjectScope;
 use common::failure::CommandFailure;
 use model::record::{
@@ -158,13 +158,33 @@ impl ComparedFile {
         shares: &ImportShares,
         terms: ClosingTerms,
     ) -> bool {
-        let Some(share) = shares.get(identity) else {
-            return false;
-        };
+        shares.get(identity).is_some_and(|share| {
+            share.import.is_some()
+                || !self.is_repeated(source, share, shares)
+                || source.affects_stored_cells(terms)
+        })
+    }
+
+    /// Whether the file repeats the latest edition of each of its sources, and replaces nothing.
+    pub(crate) fn repeats_editions(&self, shares: &ImportShares) -> bool {
+        let mut sources = self.sources.iter();
+        self.takes_editions
+            && self.replaced == 0
+            && sources.all(|(identity, source)| {
+                (shares.get(*identity)).is_some_and(|it| self.is_repeated(source, it, shares))
+            })
+    }
+
+    fn is_repeated(
+        &self,
+        source: &ComparedSource,
+        share: &SourceShare,
+        shares: &ImportShares,
+    ) -> bool {
         let head = share.head(&self.table);
         let is_followed =
             head.map(|it| &it.edition) == source.follows.map(|it| it.to_string()).as_ref();
-        let is_repeated = match head {
+        match head {
             Some(head) => {
                 // A merge ignores paths, and a key that cannot read cannot say what it keeps.
                 let is_same_file = shares.has_file_of(head)
@@ -177,8 +197,7 @@ impl ComparedFile {
                     && !share.is_latest_withdrawn
             }
             None => source.extent.origin.is_none(),
-        };
-        share.import.is_some() || !is_repeated || source.affects_stored_cells(terms)
+        }
     }
 }
 
@@ -187,7 +206,8 @@ impl ComparedSource {
     /// out of force, so an edition that keeps no claim names it too, if it prunes.
     fn named_source(&self, terms: ClosingTerms) -> Option<RecordId> {
         let keeps = !self.unchanged.is_empty() || !self.returning.is_empty();
-        let only_prunes = !keeps && terms.prune.is_some() && !self.dropped.is_empty();
+        let prunes = terms.prune.is_some() && !self.dropped.is_empty();
+        let only_prunes = !keeps && (prunes || !self.emptied.is_empty());
         let is_named = match self.extent.dating() {
             EditionDating::Dated(_) => self.changes_source || only_prunes,
             EditionDating::Undated => only_prunes && !self.extent.has_other_sources,

@@ -102,7 +102,8 @@ pub(super) struct ComparedSource {
     pub lacking: Vec<CellKey>,
     /// The cells with claims that `--prune` drops.
     pub dropped: Vec<CellKey>,
-    /// The cells in which a curator has overruled all of the file's claims.
+    /// The cells in which a curator has overruled all of the file's claims, and those without a
+    /// period whose questions the file answers by periods.
     pub emptied: Vec<CellKey>,
 }
 
@@ -471,6 +472,15 @@ impl ComparedFile {
         self.foreign_cells += if is_foreign { cells.len() as u64 } else { 0 };
         let is_any_signed = cells.iter().any(|(.., verdict)| verdict.signs_any());
         let are_all_signed = !self.takes_editions && is_any_signed && are_tied(claims);
+        // The answer without a period must stay ended if the claims that replace it go missing.
+        let undated = known.get(&(first.agent, first.predicate, ""));
+        let replaces = is_any_signed && self.takes_editions && !self.options.add;
+        if let Some(source) = self.sources.get_mut(&first.agent)
+            && undated.is_some_and(|it| replaces && it.cell.claims > 0)
+        {
+            let cell = first.cell();
+            source.emptied.push(ClaimCell { period: "", ..cell }.key());
+        }
         for (cell, known, verdict) in cells {
             let verdict = match are_all_signed {
                 true => CellVerdict::changed(cell),
