@@ -8,10 +8,10 @@ use model::record::{Authors, Brief, Import, OpaqueKind as _};
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
 
-const IMPORT: &str = "import staff.csv --subject p://{id} --header 1 --source Shop";
+pub(crate) const IMPORT: &str = "import staff.csv --subject p://{id} --header 1 --source Shop";
 
 /// Imports rows of an id and a phone, which are separated by spaces.
-fn import(node: &NodeFolder, rows: &str, flags: &str) -> String {
+pub(crate) fn import(node: &NodeFolder, rows: &str, flags: &str) -> String {
     node.write(
         "staff.csv",
         &format!("id,phone\n{}\n", rows.replace(' ', "\n")),
@@ -27,11 +27,11 @@ fn prune(node: &NodeFolder, name: &str, rows: &str) -> String {
 }
 
 /// The table, in the form that `import` takes.
-fn table(node: &NodeFolder) -> String {
+pub(crate) fn table(node: &NodeFolder) -> String {
     table_with(node, "")
 }
 
-fn table_with(node: &NodeFolder, flags: &str) -> String {
+pub(crate) fn table_with(node: &NodeFolder, flags: &str) -> String {
     let table = node.prints(&format!(
         "show table --prefix p:// --predicate phone {flags}"
     ));
@@ -39,7 +39,7 @@ fn table_with(node: &NodeFolder, flags: &str) -> String {
     Vec::from_iter(rows).join(" ")
 }
 
-fn erase_phone(node: &NodeFolder, id: &str) -> String {
+pub(crate) fn erase_phone(node: &NodeFolder, id: &str) -> String {
     let answer = node.json(&format!("query p://{id} phone"));
     let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
     node.run(&format!("record erase {} --yes", claim.unwrap()))
@@ -59,7 +59,7 @@ fn history_of_imports(node: &NodeFolder) -> Vec<RecordId> {
 }
 
 /// Imports the export that `flags` select into a new database.
-fn copy_of(node: &NodeFolder, flags: &str) -> NodeFolder {
+pub(crate) fn copy_of(node: &NodeFolder, flags: &str) -> NodeFolder {
     node.run(&format!("record export --out all.ndjson {flags}"));
     let lines = std::fs::read_to_string(node.folder.path().join("all.ndjson")).unwrap();
     for line in lines.lines() {
@@ -502,7 +502,7 @@ fn a_source_whose_record_is_erased_still_imports_and_prunes() {
 }
 
 /// The id of the source record that the winner on a phone cites.
-fn source_of_phone(node: &NodeFolder, id: &str) -> String {
+pub(crate) fn source_of_phone(node: &NodeFolder, id: &str) -> String {
     let answer = node.json(&format!("query p://{id} phone"));
     let source = answer["result"]["answers"][0]["winner"]["source_hash"].as_str();
     source.unwrap().to_owned()

@@ -36,6 +36,7 @@ mod effects;
 mod environment;
 mod erased_bytes;
 mod erased_editions;
+mod erased_periods;
 mod erased_rows;
 mod erasure;
 mod evidence;
@@ -76,6 +77,7 @@ mod merge_guesses;
 mod merge_history;
 mod merge_look_ups;
 mod merge_readers;
+mod merge_refusals;
 mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;

@@ -291,16 +291,40 @@ impl<'a> ClaimErasure<'a> {
         if staying.all(is_erased) {
             return DatedNotes::new();
         }
-        let replacing = self.copies().chain([self.erased]).filter_map(|claim| {
-            let mark = mark(claim).filter(|it| it.role == ClaimRole::Replaces)?;
-            let note = ErasureNote::ReplacedCell {
-                signer: KeyStart::of(signer(claim)),
-                edition: mark.edition,
-                cell: cell_key(claim),
+        let mut notes = DatedNotes::new();
+        for claim in self.copies().chain([self.erased]) {
+            let Some(own) = mark(claim).filter(|it| it.role == ClaimRole::Replaces) else {
+                continue;
             };
-            Some((note, claim.received_at))
-        });
-        replacing.collect()
+            let earlier = (self.replaced_in_other_periods())
+                .filter(|it| mark(it).map(|it| it.edition) < Some(own.edition));
+            notes.extend(earlier.chain([claim]).map(|ended| {
+                let note = ErasureNote::ReplacedCell {
+                    signer: KeyStart::of(signer(claim)),
+                    edition: own.edition,
+                    cell: cell_key(ended),
+                };
+                (note, claim.received_at)
+            }));
+        }
+        notes
+    }
+
+    /// The source's claims for other periods that an imported claim replaces at all their times, or
+    /// ends because they have no period.
+    fn replaced_in_other_periods(&self) -> impl Iterator<Item = &'a ClaimView> {
+        let is_dated = |it: &ClaimView| it.assertion.validity.is_bounded();
+        let own = &self.erased.assertion;
+        exclusions(self.answer).filter_map(move |(claim, why)| {
+            let its = &claim.assertion;
+            let is_outdated =
+                why == ExclusionReason::Outdated(self.erased.id) && self.always_replaces(claim);
+            let is_dropped = why == ExclusionReason::Dropped
+                && is_dated(self.erased)
+                && !is_dated(claim)
+                && (&own.subject, &own.predicate) == (&its.subject, &its.predicate);
+            (self.is_of_source(claim) && (is_outdated || is_dropped)).then_some(claim)
+        })
     }
 
     /// Notes the claims that `answer` has as superseded by the erased one, or as outdated by it in

@@ -64,8 +64,8 @@ impl BulkTarget {
         };
         let replaced = (!is_undone && !report.has_later_editions).then(|| {
             format!(
-                "The values that the import replaced stay ended. To bring them back: stemedb \
-                 import --undo {}",
+                "The values that the import replaced stay ended, except the earlier rows of a \
+                 series. To bring them back: stemedb import --undo {}",
                 harmless(&shell_word(name))
             )
         });
@@ -75,8 +75,8 @@ impl BulkTarget {
                 .to_owned()
         });
         let later = report.has_later_editions.then(|| {
-            "Later editions of the table lose the cells that they kept from this import. To fill \
-             them, import the latest file again with --allow-erased=import."
+            "Later editions of the table lose the cells that they kept from this import. To store \
+             their values again, import the latest file with --allow-erased=import."
                 .to_owned()
         });
         let others = "Votes, retractions and vectors of its claims go with them. Claims of other \

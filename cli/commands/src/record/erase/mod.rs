@@ -20,7 +20,7 @@ use signing::options::record_id;
 use std::time::Duration;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::{get, understood};
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, shell_word};
 
@@ -50,6 +50,9 @@ const FOUND: [&str; 15] = [
 ];
 /// The last line of a preview.
 const NOTHING_ERASED: &str = "Nothing was erased. To erase these records permanently, use --yes.";
+/// The warning for the erasure of a record at a node of an earlier release.
+const NO_NOTES: &str = "this node runs an earlier release: a value that the record has replaced \
+                        may count again, and a later import may store the erased one";
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
                              backups in a location that their node no longer uses, and lost \
@@ -145,6 +148,9 @@ impl EraseCommand {
                 return Err(CommandFailure::Usage(why.to_owned()));
             }
         };
+        if !is_subject && leaves_no_notes(client) {
+            warn(NO_NOTES);
+        }
         let order = order.to_string();
         let ask = || {
             let json = client.post_and_wait(path, order.as_bytes())?.taken()?;
@@ -424,6 +430,13 @@ fn until_done(
         }
     }
     Ok(answer.json)
+}
+
+/// Whether the node is known to run a release that does not note the effects of erased records.
+fn leaves_no_notes(admin: &NodeClient) -> bool {
+    let health = get::<Value>(admin, "/v1/health").ok();
+    let newest = health.and_then(|it| it.pointer("/speaks/max")?.as_u64());
+    newest.is_some_and(|it| it < u64::from(RULES_SINCE))
 }
 
 /// A line for each node that lacks disk space, or cannot write its backups. The erasure goes on if

@@ -23,9 +23,10 @@ struct QuestionVerdicts {
 pub(super) fn count_revived(
     client: &NodeClient,
     selection: &PartSelection<'_>,
+    cells: &ReplacedCells,
 ) -> Result<u64, ClientError> {
     let mut revived = BTreeSet::new();
-    for question in selection.restated() {
+    for question in BTreeSet::from_iter(selection.restated().chain(cells.outdated())) {
         let replaced = QuestionVerdicts::of(client, question)?.replaced.into_iter();
         revived.extend(replaced.filter(|id| selection.has_record(id)));
     }

@@ -138,7 +138,7 @@ impl ExportPart {
                 writer.write(line)?;
             }
         }
-        if let claims @ 1.. = count_revived(client, &selection)? {
+        if let claims @ 1.. = count_revived(client, &selection, &replaced)? {
             warn(&format!(
                 "the export has {} that left-out claims may have replaced, and that count again in \
                  a copy; an export by --prefix has all claims on its subjects",

@@ -8,8 +8,8 @@ use api_types::json::parse_envelope;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
 use model::erasure::{ErasureNote, KeyStart};
-use model::record::{CellKey, TableEdition};
-use model::{RecordBody, RecordId};
+use model::record::{CellKey, TableEdition, Validity};
+use model::{AgentId, RecordBody, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The cells of the selected claims, and the claims that may have replaced them.
@@ -23,6 +23,26 @@ pub(super) struct ReplacedCells {
     left_out: BTreeSet<ErasureNote>,
     /// The left-out claims that may not count, since they or their sources have a retraction.
     withdrawn: Vec<WithdrawnClaim>,
+    /// The imported claims on each question that has a selected one.
+    imported: BTreeMap<[String; 2], Vec<ImportedClaim>>,
+}
+
+struct ImportedClaim {
+    is_selected: bool,
+    cell: CellKey,
+    mark: EditionMark,
+    validity: Validity,
+}
+
+impl ImportedClaim {
+    /// Whether the lens may find `earlier` outdated by this claim, although no edition ends it.
+    /// That happens in a series of dated rows, and between overlapping periods.
+    fn may_outdate(&self, earlier: &Self) -> bool {
+        let is_replaced = self.cell == earlier.cell
+            && self.mark.role == ClaimRole::Replaces
+            && self.mark.edition != earlier.mark.edition;
+        !is_replaced && self.validity.overlap(earlier.validity).is_some()
+    }
 }
 
 struct WithdrawnClaim {
@@ -42,6 +62,19 @@ impl ReplacedCells {
             (RecordBody::Assertion(claim), is_selected) => {
                 let cell = cell_of(ClaimArchive::of(claim).claim()).key();
                 let mark = EditionMark::of_claim(claim);
+                let question = [claim.subject.to_string(), claim.predicate.to_string()];
+                let is_of_author = |it: &AgentId| selection.has_author(&it.to_string());
+                let is_rival = selection.states(&question)
+                    && claim.authors.as_slice().iter().any(is_of_author);
+                if let Some(mark) = mark.filter(|_| is_rival) {
+                    let claims = self.imported.entry(question.clone()).or_default();
+                    claims.push(ImportedClaim {
+                        is_selected,
+                        cell,
+                        mark,
+                        validity: claim.validity,
+                    });
+                }
                 if is_selected {
                     let claims = self.selected.entry(cell).or_default();
                     claims.push((id(), mark.map(|it| it.edition)));
@@ -58,7 +91,7 @@ impl ReplacedCells {
                     let mut grounds = claim.source_hash.into_iter().chain([id()]);
                     if grounds.any(|it| selection.may_be_retracted(&it)) {
                         self.withdrawn.push(WithdrawnClaim {
-                            question: [claim.subject.to_string(), claim.predicate.to_string()],
+                            question,
                             cell,
                             edition,
                         });
@@ -71,6 +104,16 @@ impl ReplacedCells {
             }
             (_, false) => {}
         }
+    }
+
+    /// The questions on which a left-out imported claim may have outdated a selected one.
+    pub(super) fn outdated(&self) -> impl Iterator<Item = &[String; 2]> {
+        self.imported.iter().filter_map(|(question, claims)| {
+            let (selected, left_out): (Vec<_>, Vec<_>) =
+                claims.iter().partition(|it| it.is_selected);
+            let is_outdated = |own: &&ImportedClaim| left_out.iter().any(|it| it.may_outdate(own));
+            selected.iter().any(is_outdated).then_some(question)
+        })
     }
 
     /// The notes that the export needs.

@@ -213,6 +213,11 @@ impl<'a> PartSelection<'a> {
         })
     }
 
+    /// Whether a selected claim is on `question`.
+    pub(super) fn states(&self, question: &[String; 2]) -> bool {
+        self.stated.contains_key(question)
+    }
+
     /// Whether claims that cite another source record may count as those of the selected one.
     pub(super) fn may_lack_confirmed(&self) -> bool {
         self.has_confirming_edition

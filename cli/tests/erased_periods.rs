@@ -1,0 +1,80 @@
+//! Erasures beside periods, series and repeated files.
+
+use crate::erased_editions::{
+    IMPORT, copy_of, erase_phone, import, source_of_phone, table, table_with,
+};
+use crate::support::folder::NodeFolder;
+
+const IN_2020: &str = "--valid-at 2020-06-01";
+
+#[test]
+fn an_erased_value_still_ends_those_that_it_replaced_in_other_periods() {
+    let [year, range] = ["--period 2020", "--period 2019-2021"];
+    for [first, second] in [["", year], [year, ""], [year, range]] {
+        let node = NodeFolder::start();
+        import(&node, "ada,old bob,b", first);
+        import(&node, "ada,new", second);
+        let answer = node.json(&format!("query p://ada phone {IN_2020}"));
+        let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", claim.unwrap()));
+        assert!(
+            !table_with(&node, IN_2020).contains("ada"),
+            "{first}; {second}"
+        );
+        node.run("import --undo staff-2");
+        assert!(
+            table_with(&node, IN_2020).contains("old"),
+            "{first}; {second}"
+        );
+    }
+}
+
+#[test]
+fn an_erased_import_with_periods_still_ends_the_values_without_one() {
+    let node = NodeFolder::start();
+    import(&node, "ada,old bob,b", "");
+    import(&node, "ada,new", "--period 2020");
+    node.run("record erase --import staff-2 --yes");
+    assert_eq!(table(&node), "bob,b");
+    node.run("import --undo staff-2");
+    assert_eq!(table(&node), "ada,old bob,b");
+}
+
+#[test]
+fn an_export_of_one_source_warns_of_the_earlier_rows_of_a_series() {
+    let node = NodeFolder::start();
+    let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\
+                    [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
+    node.write("sources.toml", editions);
+    let rows = "id,by,on,phone\nada,Old,2019-01-01,a\nada,New,2020-01-01,b\ncy,Old,2019-01-01,c\n";
+    node.write("staff.csv", rows);
+    node.run(&(IMPORT.replace("Shop", "{by}") + " --date {on} --sources sources.toml"));
+    let export = format!("record export --source {}", source_of_phone(&node, "cy"));
+    assert!(node.warns(&export).contains("1 claim that left-out claims"));
+}
+
+#[test]
+fn a_repeated_file_gets_no_entry_for_what_it_leaves_out() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret bob,right cy,c", "");
+    import(&node, "ada,secret bob,wrong cy,c", "");
+    erase_phone(&node, "ada");
+    node.run("record erase --subject p://cy --yes");
+    for _ in 0..2 {
+        let said = import(&node, "ada,secret bob,wrong cy,c", "");
+        assert!(said.contains("left out 2 records"), "{said}");
+    }
+    node.run("import --undo staff-2");
+    assert_eq!(table(&node), "bob,right");
+}
+
+#[test]
+fn an_export_with_a_value_that_was_allowed_again_can_be_imported_twice() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret", "");
+    erase_phone(&node, "ada");
+    import(&node, "ada,secret", "--allow-erased");
+    let copy = copy_of(&node, "");
+    copy.run("import all.ndjson --apply-rulings");
+    assert_eq!(table(&copy), "ada,secret");
+}
