@@ -324,10 +324,10 @@ fn replace(
         }
     }
     let is_inactive = act.lifecycle.is_some_and(|it| !it.is_active());
-    // The rest of a list with an ended item keeps its past, but has ended if it no longer holds.
+    // A claim may go on counting in other periods, but has ended if it no longer holds.
     let now = act.now.into();
-    let has_end = view.each(before).any(|(_, it)| it.end.is_some());
-    let leaving = match has_end && period.contains(now) {
+    let has_period = view.each(before).any(|(_, it)| it.period().is_bounded());
+    let leaving = match has_period && period.contains(now) {
         true => &view.list_at(now) - &view.list_after(now, &drafts, &retracted),
         false => ClaimSet::new(),
     };

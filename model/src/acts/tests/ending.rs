@@ -107,6 +107,14 @@ fn a_later_value_says_that_it_ends_the_rest_of_an_ended_list() {
 }
 
 #[test]
+fn a_later_value_says_that_it_ends_one_that_stays_beside_a_dated_addition() {
+    let mut scene = ActScene::marked("say a; add c @20");
+    let effect = scene.run(act("say b")).unwrap();
+    assert_eq!([effect.ended.count, effect.kept.count], [1, 1]);
+    assert_eq!(scene.said(1, 50), "b");
+}
+
+#[test]
 fn a_value_counts_as_ended_although_a_later_period_has_it() {
     let draft = ActScene::marked("say a @45-99; say a").draft(&act("end @30"));
     assert_eq!(draft.unwrap().effect.ended.count, 1);
