@@ -116,10 +116,11 @@ pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     if left.is_empty() {
         left = hints::for_miss(call, &act.subject, act.predicate.as_deref());
     }
-    left.insert(
-        0,
-        "you have no such claim, and can forget only your own.".to_owned(),
-    );
+    let why = match act.act == ActKind::End.as_str() {
+        true => "you have no such claim that holds then, and can end only your own.",
+        false => "you have no such claim, and can forget only your own.",
+    };
+    left.insert(0, why.to_owned());
     Err(CommandFailure::Refused(left.join(" ")))
 }
 

@@ -22,6 +22,7 @@ mod meaning;
 mod notes;
 mod numerals;
 mod outcome;
+mod pace;
 mod prefix;
 mod references;
 mod search;

@@ -2,13 +2,15 @@
 
 use super::call::{RequestTerms, ToolCall, with};
 use super::failed_texts::FailedTexts;
+use super::pace::ServicePace;
 use api_types::answer::UnembeddedClaim;
 use api_types::embedding::{BATCH_TEXTS_MAX, PATIENCE_OF_CALLS};
 use host::clock::NodeClock;
 use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
 use model::claim_text::embedded_text;
-use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _};
+use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _, Vector};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearch};
@@ -21,14 +23,22 @@ const SLOW_FAILURE: Duration = PATIENCE_OF_CALLS.saturating_add(Duration::from_s
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
+/// After this time, `remember` stores its other values without vectors.
+const COMPLETING_MAX: Duration = Duration::from_secs(5);
+/// The number of searches whose vectors are kept for their further pages.
+const SEARCHES_KEPT_MAX: usize = 16;
 
 /// The embeddings service of an MCP server.
 pub(super) struct AgentEmbedder {
     service: EmbeddingService,
     clock: Arc<dyn NodeClock>,
     pause: Mutex<ServicePause>,
-    /// Keeps each search from paying for vectors that cannot be stored.
-    storing_pause: Mutex<ServicePause>,
+    /// Keeps each search from paying for vectors that cannot be stored, or waiting for a text on
+    /// which the service hangs.
+    filling_pause: Mutex<ServicePause>,
+    pace: Mutex<ServicePace>,
+    /// The words of the latest searches, with their vectors. A cursor fits only the same vector.
+    searches: Mutex<VecDeque<(String, Option<MeaningSearch>)>>,
     /// A search holds this lock while it adds vectors, so that no other sends the same texts.
     failed: Mutex<FailedTexts>,
 }
@@ -46,7 +56,9 @@ impl AgentEmbedder {
             service,
             clock,
             pause: Mutex::default(),
-            storing_pause: Mutex::default(),
+            filling_pause: Mutex::default(),
+            pace: Mutex::default(),
+            searches: Mutex::default(),
             failed: Mutex::default(),
         }
     }
@@ -66,13 +78,7 @@ impl AgentEmbedder {
         }
         let texts = Vec::from_iter(drafts.iter().map(|it| embedded_text(&it.claim)));
         let mut vectors = Vec::new();
-        let mut outcome = self.unless_paused(|| {
-            let done = self
-                .service
-                .embed_each(&Vec::from_iter(texts.iter().map(String::as_str)));
-            vectors = done.vectors;
-            done.failure.map_or(Ok(()), Err)
-        });
+        let mut outcome = self.embed_for_a_while(&texts, &mut vectors);
         for (draft, vector) in drafts.iter_mut().zip(vectors) {
             let Ok(vector) = vector.map_err(|why| outcome = Err(why.into())) else {
                 continue;
@@ -88,15 +94,56 @@ impl AgentEmbedder {
         outcome
     }
 
-    /// Embeds the words of a search.
-    pub(super) fn meaning_of(&self, words: &str) -> Result<MeaningSearch, CommandFailure> {
-        Ok(MeaningSearch {
+    /// Appends the vectors of the first `texts`, until the service fails or the time is up.
+    fn embed_for_a_while(
+        &self,
+        texts: &[String],
+        vectors: &mut Vec<Result<Vector, EmbeddingError>>,
+    ) -> Result<(), CommandFailure> {
+        let until = self.clock.monotonic() + COMPLETING_MAX;
+        while vectors.len() < texts.len() {
+            let Some(count) = self.batch_size(until) else {
+                let why = "the embeddings service is too slow for so many values";
+                return Err(CommandFailure::Failed(why.to_owned()));
+            };
+            let batch = texts.iter().skip(vectors.len()).take(count);
+            let batch = Vec::from_iter(batch.map(String::as_str));
+            self.unless_paused(batch.len(), || {
+                let done = self.service.embed_each(&batch);
+                vectors.extend(done.vectors);
+                done.failure.map_or(Ok(()), Err)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The number of texts for the next request; `None` if the time is up.
+    fn batch_size(&self, until: Duration) -> Option<usize> {
+        let left = until.checked_sub(self.clock.monotonic())?;
+        Some(host::lock(&self.pace).count_for(left))
+    }
+
+    /// Embeds the words of a search. A page that `is_continued` gets the outcome of the first one.
+    pub(super) fn meaning_of(
+        &self,
+        words: &str,
+        is_continued: bool,
+    ) -> Result<MeaningSearch, CommandFailure> {
+        let mut searches = host::lock(&self.searches);
+        if let Some((_, meaning)) = searches.iter().find(|(it, _)| is_continued && it == words) {
+            let why = "the embeddings service failed on its first page";
+            return (meaning.clone()).ok_or_else(|| CommandFailure::Failed(why.to_owned()));
+        }
+        drop(searches);
+        let vectors = self.unless_paused(1, || self.service.embed(&[words]));
+        let meaning = vectors.map(|mut vectors| MeaningSearch {
             model: self.service.model().clone(),
-            vector: self
-                .unless_paused(|| self.service.embed(&[words]))?
-                .pop()
-                .unwrap_or_default(),
-        })
+            vector: vectors.pop().unwrap_or_default(),
+        });
+        searches = host::lock(&self.searches);
+        searches.push_front((words.to_owned(), meaning.as_ref().ok().cloned()));
+        searches.truncate(SEARCHES_KEPT_MAX);
+        meaning
     }
 
     /// Adds missing vectors for a moment, newest claims first. Returns a note if some may be left.
@@ -110,104 +157,117 @@ impl AgentEmbedder {
         if matches!(are_lacking(), Ok(false)) {
             return None;
         }
-        let mut failed = host::lock(&self.failed);
-        let mut skipped = 0;
-        match self.fill_pages(call, meaning, subjects.clone(), &mut failed, &mut skipped) {
-            Ok(false) if skipped > 0 => Some(format!(
+        // The wait for other searches counts too.
+        let until = self.clock.monotonic() + FILLING_MAX;
+        let mut filling = VectorFilling {
+            embedder: self,
+            call,
+            meaning,
+            failed: &mut host::lock(&self.failed),
+            until,
+            skipped: 0,
+        };
+        let has_more = filling.fill_pages(subjects.clone());
+        match (has_more, filling.skipped) {
+            (Ok(false), skipped @ 1..) => Some(format!(
                 "The embeddings service has failed on {skipped} of the claims, which only words \
                  can find for now. `stemedb record embed` tries them again."
             )),
             // The key may read claims to which it cannot add a vector.
-            Ok(false) => lacking_note(are_lacking().map_err(CommandFailure::from)),
-            has_more => lacking_note(has_more),
+            (Ok(false), 0) => lacking_note(are_lacking().map_err(CommandFailure::from)),
+            (has_more, _) => lacking_note(has_more),
         }
     }
 
-    /// Returns whether more pages are left, and counts the claims that the service refuses.
-    fn fill_pages(
+    /// Makes a `request` with `count` texts, and notes its time.
+    fn unless_paused<T>(
         &self,
-        call: &ToolCall<'_>,
-        meaning: &MeaningSearch,
-        mut terms: RequestTerms,
-        failed: &mut FailedTexts,
-        skipped: &mut usize,
-    ) -> Result<bool, CommandFailure> {
-        let until = self.clock.monotonic() + FILLING_MAX;
-        let model = &meaning.model;
-        let dimensions = meaning.vector.as_slice().len();
+        count: usize,
+        request: impl FnOnce() -> Result<T, EmbeddingError>,
+    ) -> Result<T, CommandFailure> {
+        let began = self.clock.monotonic();
+        host::lock(&self.pause).must_be_over(began)?;
+        let outcome = request();
+        let now = self.clock.monotonic();
+        match &outcome {
+            Ok(_) => host::lock(&self.pace).note(count, now.saturating_sub(began)),
+            Err(error) => host::lock(&self.pause).note(error, began, now),
+        }
+        Ok(outcome?)
+    }
+}
+
+/// The work of one search on the claims that lack a vector.
+struct VectorFilling<'a> {
+    embedder: &'a AgentEmbedder,
+    call: &'a ToolCall<'a>,
+    meaning: &'a MeaningSearch,
+    failed: &'a mut FailedTexts,
+    until: Duration,
+    /// The number of claims on which the service has failed.
+    skipped: usize,
+}
+
+impl VectorFilling<'_> {
+    /// Returns whether claims are left that were not tried.
+    fn fill_pages(&mut self, mut terms: RequestTerms) -> Result<bool, CommandFailure> {
+        let MeaningSearch { model, vector } = self.meaning;
         terms.push(("limit", BATCH_TEXTS_MAX.to_string()));
         terms.push(("writable", "true".to_owned()));
-        // The first text shows how many the service embeds in the time that is left.
-        let mut count = 1;
         loop {
-            let page = match call.client.unembedded(model, dimensions, &terms) {
+            let page = match (self.call.client).unembedded(model, vector.as_slice().len(), &terms) {
                 // An agent that may only read relies on the vectors of others.
                 Err(ClientError::Problem { status: 403, .. }) => return Ok(false),
                 page => page?,
             };
             let mut claims = page.claims;
-            let now = self.clock.monotonic();
-            *skipped += claims
-                .extract_if(.., |it| failed.is_resting(&it.id, now))
-                .count();
-            claims.sort_by_key(|it| failed.count(&it.id));
+            let now = self.embedder.clock.monotonic();
+            let resting = claims.extract_if(.., |it| self.failed.is_resting(&it.id, now));
+            self.skipped += resting.count();
+            claims.sort_by_key(|it| self.failed.count(&it.id));
             while !claims.is_empty() {
-                let began = self.clock.monotonic();
-                let untried = claims.partition_point(|it| failed.count(&it.id) == 0);
-                let batch = Vec::from_iter(claims.drain(..count.min(untried).max(1)));
-                *skipped += self.fill(call, dimensions, &batch, failed)?;
-                let now = self.clock.monotonic();
-                let per_text = now.saturating_sub(began).as_micros() / batch.len() as u128;
-                let fitting = until.saturating_sub(now).as_micros() / per_text.max(1);
-                count = usize::try_from(fitting)
-                    .unwrap_or(usize::MAX)
-                    .min(4 * batch.len());
-                if count == 0 {
-                    return Ok(!claims.is_empty() || page.cursor.is_some());
-                }
+                let Some(count) = self.embedder.batch_size(self.until) else {
+                    return Ok(true);
+                };
+                let untried = claims.partition_point(|it| self.failed.count(&it.id) == 0);
+                self.fill(&Vec::from_iter(claims.drain(..count.min(untried).max(1))))?;
             }
-            if page.cursor.is_none() || self.clock.monotonic() >= until {
+            if page.cursor.is_none() || self.embedder.clock.monotonic() >= self.until {
                 return Ok(page.cursor.is_some());
             }
             terms = with(&terms, "cursor", page.cursor);
         }
     }
 
-    /// Stores the vectors of these claims, and returns how many the service refuses.
-    fn fill(
-        &self,
-        call: &ToolCall<'_>,
-        dimensions: usize,
-        claims: &[UnembeddedClaim],
-        failed: &mut FailedTexts,
-    ) -> Result<usize, CommandFailure> {
-        let began = self.clock.monotonic();
-        host::lock(&self.pause).must_be_over(began)?;
-        host::lock(&self.storing_pause).must_be_over(began)?;
-        let key = &call.memory.key.secret;
-        let done = (call.client).embed_claims(&self.service, dimensions, claims, key, call.now());
-        let done = done.inspect_err(|error| host::lock(&self.storing_pause).begin(error, began))?;
+    /// Stores the vectors of these claims. The next search repeats what fails.
+    fn fill(&mut self, claims: &[UnembeddedClaim]) -> Result<(), CommandFailure> {
+        let AgentEmbedder {
+            service,
+            clock,
+            filling_pause,
+            pace,
+            ..
+        } = self.embedder;
+        let call = self.call;
+        let began = clock.monotonic();
+        host::lock(filling_pause).must_be_over(began)?;
+        let (service, key) = (service.clone().hasty(), &call.memory.key.secret);
+        let dimensions = self.meaning.vector.as_slice().len();
+        let done = (call.client).embed_claims(&service, dimensions, claims, key, call.now());
+        let done = done.inspect_err(|error| host::lock(filling_pause).begin(error, began))?;
+        let now = clock.monotonic();
         for claim in done.skipped.iter().map(|(it, _)| it).chain(&done.suspects) {
-            failed.note(&claim.id, self.clock.monotonic());
+            self.failed.note(&claim.id, now);
         }
-        match done.failure {
-            Some(error) => Err(self.noted(error, began)),
-            None => Ok(done.skipped.len()),
+        self.skipped += done.skipped.len();
+        if let Some(error) = done.failure {
+            host::lock(filling_pause).note(&error, began, now);
+            return Err(error.into());
         }
-    }
-
-    fn noted(&self, error: EmbeddingError, began: Duration) -> CommandFailure {
-        host::lock(&self.pause).note(&error, began, self.clock.monotonic());
-        error.into()
-    }
-
-    fn unless_paused<T>(
-        &self,
-        request: impl FnOnce() -> Result<T, EmbeddingError>,
-    ) -> Result<T, CommandFailure> {
-        let began = self.clock.monotonic();
-        host::lock(&self.pause).must_be_over(began)?;
-        request().map_err(|error| self.noted(error, began))
+        if done.skipped.is_empty() {
+            host::lock(pace).note(claims.len(), now.saturating_sub(began));
+        }
+        Ok(())
     }
 }
 

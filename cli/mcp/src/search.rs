@@ -23,14 +23,17 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     let Some((embedder, words)) = call.memory.embedder.as_ref().zip(words) else {
         return find(call, given, None);
     };
-    let by_meaning = embedder.meaning_of(&words).and_then(|meaning| {
-        // New vectors would shift the ranks between two pages.
-        let lacking = match given.text("cursor") {
-            None => embedder.fill_in(call, &meaning, given.scope.terms()),
-            Some(_) => None,
-        };
-        Ok(with_notes(find(call, given, Some(&meaning))?, lacking))
-    });
+    let is_continued = given.text("cursor").is_some();
+    let by_meaning = embedder
+        .meaning_of(&words, is_continued)
+        .and_then(|meaning| {
+            // New vectors would shift the ranks between two pages.
+            let lacking = match is_continued {
+                false => embedder.fill_in(call, &meaning, given.scope.terms()),
+                true => None,
+            };
+            Ok(with_notes(find(call, given, Some(&meaning))?, lacking))
+        });
     match by_meaning {
         Err(failure) => Ok(with_notes(find(call, given, None)?, [words_only(&failure)])),
         found => found,

@@ -6,13 +6,14 @@ use axum::http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 use tokio::runtime::Runtime;
 
 /// The words that each dimension of the mock's vectors stands for.
 const TOPICS: [[&str; 2]; 3] = [["beagle", "dog"], ["Volvo", "car"], ["cello", "music"]];
 
 /// Starts a service that refuses requests with a key, and returns the flags that name it. The word
-/// `poison` takes it down.
+/// `poison` takes it down, `bitter` gets an error, and each `slow` takes a fifth of a second.
 fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
     let embed = move |headers: HeaderMap, body: String| {
         let vector = |text: &Value| {
@@ -27,7 +28,9 @@ fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
         let data = Vec::from_iter(asked["input"].as_array().unwrap().iter().map(vector));
         is_down.fetch_or(body.contains("poison"), Ordering::Relaxed);
         let fails = is_down.load(Ordering::Relaxed) || headers.contains_key("authorization");
+        std::thread::sleep(Duration::from_millis(200) * body.matches("slow").count() as u32);
         std::future::ready(match fails {
+            false if body.contains("bitter") => (StatusCode::INTERNAL_SERVER_ERROR, String::new()),
             true if body.contains("poison") => (StatusCode::BAD_GATEWAY, "crashed".to_owned()),
             true => (StatusCode::SERVICE_UNAVAILABLE, "down".to_owned()),
             false => (StatusCode::OK, json!({"data": data}).to_string()),
@@ -112,6 +115,56 @@ fn a_text_that_takes_the_service_down_costs_no_other_claim_its_vector() {
     awaited("failed on 1 of the claims", search);
     awaited("beagle", search);
     assert_eq!(crashes.into_inner(), 2);
+}
+
+#[test]
+fn a_long_list_is_stored_before_a_slow_service_has_embedded_it() {
+    let runtime = Runtime::new().unwrap();
+    let flags = serve(&runtime, Arc::default());
+    let node = MemoryNode::start();
+    let values = Vec::from_iter((0..100).map(|at| format!("slow {at}")));
+    let fact = json!({"subject": "a://1", "property": "has", "value": values});
+    let said = node
+        .agent(&format!("ann {flags}"))
+        .call(&[], "remember", &fact);
+    assert!(
+        said.contains("Stored") && said.contains("too slow"),
+        "{said}"
+    );
+}
+
+#[test]
+fn texts_that_fail_hold_up_no_older_claim_and_an_outage_breaks_no_paging() {
+    let runtime = Runtime::new().unwrap();
+    let is_down = Arc::new(AtomicBool::new(false));
+    let flags = serve(&runtime, Arc::clone(&is_down));
+    let node = MemoryNode::start();
+    let bob = node.agent("bob");
+    for at in 0..22 {
+        remember(
+            &bob,
+            &format!("a://{at}"),
+            if at < 2 { "beagle" } else { "bitter" },
+        );
+    }
+    awaited("a://21", || node.run("search bitter --prefix a://21"));
+    let ann = node.agent(&format!("ann {flags}"));
+    let search = |terms: Value| ann.call(&[], "search", &terms);
+    let first = (0..5).map(|_| search(json!({"words": "dog", "limit": 1})));
+    let first = first.last().unwrap();
+    assert!(first.contains("beagle"), "{first}");
+    is_down.store(true, Ordering::Relaxed);
+    let cursor = first
+        .split_once("cursor")
+        .unwrap()
+        .1
+        .split_whitespace()
+        .next();
+    let second = search(json!({"words": "dog", "limit": 1, "cursor": cursor}));
+    assert!(
+        second.contains("beagle") && !second.contains("words only"),
+        "{second}"
+    );
 }
 
 #[test]

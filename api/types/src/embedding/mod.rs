@@ -279,8 +279,10 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
             let pause = response.asked_pause().unwrap_or(backoff);
             paused = paused.saturating_add(pause);
             let is_repeated = match cause {
+                // The last pause may end a little after the timeout.
                 RefusalCause::Loading => {
-                    !self.patience.is_zero() && paused <= self.patience.max(self.timeout)
+                    let limit = self.patience.max(self.timeout) + backoff;
+                    !self.patience.is_zero() && paused < limit
                 }
                 RefusalCause::Busy | RefusalCause::Unavailable => paused <= self.patience,
                 RefusalCause::Error => {
