@@ -605,6 +605,12 @@ test("today begins when a rule's clocks say so", async (context) => {
     assert.ok(bound.winner.valid_from);
     assert.equal(bound.winner.valid_from, named.winner.valid_from, rule);
   }
+  process.env.TZ = rules[0];
+  const bob = new Memory(url, key);
+  await bob.say("a://time", "is", "in", { valid_from: "2020-07-15T10:00" });
+  assert.equal((await bob.ask("a://time", "is")).winner.valid_from, Date.UTC(2020, 6, 15, 8));
+  await bob.say("a://year", "is", "in", { period: 2020 });
+  assert.equal((await bob.ask("a://year", "is", { valid_at: "2020-06-01" })).value, "in");
 });
 
 test("a named model finds only its own vectors, and adds the missing ones", async (context) => {

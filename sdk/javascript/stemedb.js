@@ -60,7 +60,7 @@ const [RESTART_MS_MIN, RESTART_PAUSE_MS] = [15_000, 500];
 const EMBEDDING_PAUSE_MS = 60_000;
 /** The terms that say how a question is resolved. The others select the claims that match. */
 const ANSWER_TERMS = ["lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases"];
-const NARROWING_TERMS = ["subject", "prefix", "tail", "predicate"];
+const NARROWING_TERMS = ["subject", "prefix", "tail", "predicate", "where"];
 /** A feed says something more often than that, be it only that there is nothing. */
 const FEED_SILENCE_MS = 60_000;
 /** A feed remembers so many claims: after a fail-over the next node tells the last ones again. */
@@ -295,10 +295,15 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
       if (cause === "too long" && letters.length > SHORT_TEXT_CHARS) {
         return await embed(letters.slice(0, letters.length / 2).join(""), patienceMs);
       }
-      const pauseMs = askedPauseMs(response.headers) ?? Math.min(500 * 2 ** retries, 8000);
+      const backoffMs = Math.min(500 * 2 ** retries, 8000);
+      const pauseMs = askedPauseMs(response.headers) ?? backoffMs;
       pausedMs += pauseMs;
       const mayPass = cause === "loading" || cause === "busy" || cause === "error" && retries < 2;
-      if (!mayPass || pausedMs > Math.max(patienceMs, cause === "loading" ? timeoutMs : 0)) {
+      // While the model loads, the last pause may end a little after the timeout.
+      const isLate = cause === "loading"
+        ? pausedMs >= Math.max(patienceMs, timeoutMs) + backoffMs
+        : pausedMs > patienceMs;
+      if (!mayPass || isLate) {
         const why = `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`;
         const passesWithinMs = cause === "error" ? restartMs : 0;
         throw Object.assign(new StemeError(why), { passesWithinMs });
@@ -1139,6 +1144,8 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
     delete extras[name];
   }
   for (const name of ["subject", "predicate", "period", "reason"]) {
+    if (name === "period" && Number.isInteger(request[name])) request[name] += "";
+    must(typeof (request[name] ?? "") === "string", "wrong_type", name, "a text");
     request[name] &&= request[name].normalize();
   }
   const unknown = Object.keys(extras).find((name) => name !== "meta" && extras[name] !== undefined);
@@ -1616,10 +1623,13 @@ function zoneRule(name) {
 function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
-  if (place < 0) return new Date(time).getTime();
+  const isLocal = typeof time === "string" && /^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(time);
+  if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zoneOffsets();
-  const day = (Math.floor((Date.now() + aheadMs(Date.now())) / DAY_MS) + place - 1) * DAY_MS;
-  return day - aheadMs(day - aheadMs(day));
+  const onClocks = isLocal
+    ? Date.parse(`${String(time).replace(" ", "T")}Z`)
+    : (Math.floor((Date.now() + aheadMs(Date.now())) / DAY_MS) + place - 1) * DAY_MS;
+  return onClocks - aheadMs(onClocks - aheadMs(onClocks));
 }
 
 /** Returns how far the local clocks are ahead of UTC at a time. Node.js applies no POSIX rule.
