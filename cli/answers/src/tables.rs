@@ -518,7 +518,16 @@ impl ShowOptions<'_, '_> {
                 return harmless(&source.title);
             }
         }
-        let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
+        // A key on this machine may sign for an identity that began elsewhere.
+        let authors = match (claim.authors.as_slice(), claim.signed_by.as_slice()) {
+            ([author], [key])
+                if self.names.contains_key(key) && !self.names.contains_key(author) =>
+            {
+                &claim.signed_by
+            }
+            _ => &claim.authors,
+        };
+        let names: Vec<_> = authors.iter().map(|id| self.agent(id)).collect();
         let names = names.join(", ");
         let Some(source) = source.filter(|_| claim.cites) else {
             return names;
