@@ -33,9 +33,9 @@ fn a_stale_row_still_shows_how_keys_are_compared() {
 
 #[test]
 fn a_stale_row_still_repeats_its_key() {
-    for [last_x, last_y] in [["xx", "yy"], ["x4", "y4"]] {
-        let one = format!("code,x\nK1,x1\nK2,x2\nK3,x3\nK4,x4\nK4,{last_x}\n");
-        let other = format!("code,y\nK1,y1\nK2,y2\nK3,y3\nK4,y4\nK4,{last_y}\n");
+    for [last_x, last_y] in [["K4,xx", "K4,yy"], ["K4,x4", "K4,y4"], ["K5,x5", "K4,y4"]] {
+        let one = format!("code,x\nK1,x1\nK2,x2\nK3,x3\nK4,x4\n{last_x}\n");
+        let other = format!("code,y\nK1,y1\nK2,y2\nK3,y3\nK4,y4\n{last_y}\n");
         survives_each_refusal(&[("a.csv", &one), ("b.csv", &other)], "--on code");
     }
 }
@@ -46,6 +46,61 @@ fn no_look_alike_takes_the_partner_of_a_stale_row() {
     let accounts = "account,company,city\nA1,Alder Tools,Leeds\nA2,Birch Foods,York\n\
                     A3,Cedar Mining,Hull\nA9,Cedar Mining Services,Hull\n";
     survives_each_refusal(&[("crm.csv", firms), ("billing.csv", accounts)], "");
+}
+
+#[test]
+fn a_stale_row_keeps_its_partner_under_a_new_name_and_gets_no_other() {
+    let firms = "id,company,city\n1,Alder Tools,Leeds\n2,Birch Foods,York\n3,Cedar Mining,Hull\n\
+                 4,Elm Energy,Perth\n";
+    let accounts = "account,company,city\nA1,Alder Tools,Leeds\nA2,Birch Foods,York\n\
+                    A3,Cedar Mining,Hull\n";
+    let node = merged(&[("crm.csv", firms), ("billing.csv", accounts)], "");
+    edit(
+        &node,
+        "crm.csv",
+        "Cedar Mining,Hull\n4,Elm Energy,Perth",
+        "Zenith,Bath,x",
+    );
+    edit(
+        &node,
+        "billing.csv",
+        "Cedar Mining,Hull",
+        "Zenith,Bath\nA4,Elm Energy,Perth",
+    );
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    assert!(row(&node, "crm/3").ends_with("A3"));
+    assert!(row(&node, "billing/A4").ends_with("A4"));
+}
+
+#[test]
+fn a_stale_row_takes_no_look_ups_from_the_row_that_has_its_id_now() {
+    let orders = "order_id,customer_id\nO1,1\nO2,1\nO3,2\nO4,2\n";
+    let customers = "customer_id,name,city\n1,Acme,Oslo\n2,Bor,Rome\n3,Cob,Lima\n";
+    let node = merged(&[("orders.csv", orders), ("customers.csv", customers)], "");
+    node.write(
+        "orders.csv",
+        "order_id,customer_id\nO1,2\nO2,2\nO3,3\nO4,3\n",
+    );
+    let renumbered = "customer_id,name,city\n2,Acme,Oslo\n3,Bor,Rome\n4,Cob,Lima,x\n";
+    node.write("customers.csv", renumbered);
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    assert_eq!(row(&node, "orders/O3"), "O3,3,Bor,Rome");
+}
+
+#[test]
+fn a_row_that_is_renamed_beside_a_refused_line_keeps_its_subject() {
+    let firms = "company,city\nAlder Tools,Leeds\nBirch Foods,York\nCedar Mining,Hull\n";
+    let accounts = "account,company,city\nA1,Alder Tools,Leeds\nA2,Birch Foods,York\n\
+                    A3,Cedar Mining,Hull\n";
+    let node = merged(&[("crm.csv", firms), ("billing.csv", accounts)], "");
+    for file in ["crm.csv", "billing.csv"] {
+        edit(&node, file, "Cedar Mining,Hull", "Zenith,Bath");
+    }
+    edit(&node, "crm.csv", "Leeds", "Leeds,x");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    edit(&node, "crm.csv", "Leeds,x", "Leeds");
+    node.run("merge");
+    assert_eq!(row(&node, "crm/Cedar Mining"), "Zenith,Bath,A3");
 }
 
 #[test]
@@ -127,7 +182,7 @@ fn the_crosswalk_names_the_joins_that_a_refused_line_keeps() {
     let has = |file: &str, reason: &str| {
         (reasons.iter()).any(|it| it.starts_with(file) && it.contains(reason))
     };
-    assert!(has("shipments", "same: order_id"), "{crosswalk}");
+    assert!(has("shipments", "joined in an earlier run"), "{crosswalk}");
     assert!(has("customers", "looked up"), "{crosswalk}");
 }
 

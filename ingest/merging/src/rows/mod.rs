@@ -153,10 +153,10 @@ pub(crate) fn name_rows(
     (unpaired, spellings)
 }
 
-/// Moves the cells of all rows into `table`, each under the preferred name of its predicate.
+/// Moves the present rows into `table`, each cell under the preferred name of its predicate.
 pub(crate) fn fill(table: &mut RowTable, files: &mut [SourceRows], predicates: &JoinedNames) {
     for SourceRows { source, things, .. } in files {
-        for thing in things {
+        for thing in things.iter_mut().filter(|it| !it.is_stale) {
             for cell in std::mem::take(&mut thing.cells) {
                 for subject in thing.stored_under() {
                     let column = predicates.root(&cell.predicate);
@@ -210,6 +210,7 @@ impl MatchedRows {
         if settings.look_ups_by_reference {
             decided_ids.apply(&mut look_ups);
         }
+        stale::keep_joins(&mut files, known, &mut joins);
         // The plan asks for these look-ups, so no minimum score applies to them.
         look_ups.extend(planned.pairs);
         copies::follow_originals(&files, known, &mut joins, &mut look_ups);

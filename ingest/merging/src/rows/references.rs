@@ -223,10 +223,19 @@ impl<'f> FileIds<'f> {
         let things = file.things.iter().enumerate();
         let things = things.filter(|(at, it)| !copies.contains(at) && !file.lacks_key(it));
         let things = things.map(|(_, it)| it);
+        let ids_of = |is_stale| {
+            let things = things.clone().filter(move |it| it.is_stale == is_stale);
+            Vec::from_iter(ids(things, &file.looked_up_by, None))
+        };
+        let [present, mut stale] = [false, true].map(ids_of);
+        // The id of a stale row may have passed to another row.
+        let taken =
+            BTreeSet::from_iter(present.iter().filter(|_| !stale.is_empty()).map(|it| &it.0));
+        stale.retain(|(id, _)| !taken.contains(id));
         Self {
             file,
             place,
-            ids: ids(things, &file.looked_up_by, None).collect(),
+            ids: present.into_iter().chain(stale).collect(),
             order: None,
         }
     }

@@ -75,6 +75,8 @@ pub(crate) struct SourceThing {
     pub(crate) cells: Vec<HeldCell>,
     /// The subjects under which the thing's cells are stored, unless that is just its own.
     pub(crate) hosts: Vec<String>,
+    /// Whether the file no longer has the thing, which stays because a line is refused.
+    pub(super) is_stale: bool,
 }
 
 impl SourceRows {
@@ -148,9 +150,24 @@ impl SourceRows {
     }
 
     /// Adds things that no input row describes.
-    pub(super) fn add_things(&mut self, rows: Vec<RowContent>) {
-        self.things.extend(rows.into_iter().map(SourceThing::of));
+    pub(super) fn add_stale(&mut self, rows: Vec<RowContent>) {
+        self.things.extend(rows.into_iter().map(|row| SourceThing {
+            is_stale: true,
+            ..SourceThing::of(row)
+        }));
         self.copies = copies(&self.things, self.keyless_subject.as_ref());
+    }
+
+    /// Removes the stale things for which `is_gone` holds.
+    pub(super) fn remove_stale(&mut self, is_gone: impl Fn(&SourceThing) -> bool) {
+        let is_removed = |it: &SourceThing| it.is_stale && is_gone(it);
+        // Stale things come last, so only their own indexes change.
+        if let Some(first) = self.things.iter().position(is_removed) {
+            self.things.retain(|it| !is_removed(it));
+            self.copies
+                .values_mut()
+                .for_each(|all| all.retain(|it| *it < first));
+        }
     }
 
     /// The predicates whose values a row gets when it looks up one of these rows.
@@ -177,6 +194,7 @@ impl SourceThing {
             key,
             cells,
             hosts: Vec::new(),
+            is_stale: false,
         }
     }
 
