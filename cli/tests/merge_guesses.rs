@@ -533,6 +533,18 @@ fn the_figure_of_a_year_hides_none_of_its_quarters() {
 }
 
 #[test]
+fn successive_fiscal_years_in_two_files_are_one_column() {
+    let node = with_files();
+    for (file, year, first) in [("a.csv", "2018/19", 100), ("b.csv", "2019/20", 200)] {
+        write(&node, file, "code,period,sales", 3, |at| {
+            format!("K{at},{year},{}", first + at)
+        });
+    }
+    node.run("merge a.csv b.csv --on code");
+    assert!(read(&node, "merged.csv").starts_with("subject,period,code,sales\n"));
+}
+
+#[test]
 fn the_summary_names_a_column_that_a_later_edition_disputes_in_most_rows() {
     let node = with_files();
     let votes = |first: usize| move |at| format!("K{at},{}", first + 77 * at);

@@ -157,7 +157,7 @@ impl RowComparer {
                 let b = self.units.convert(b, [other.unit, one.unit]);
                 Some(self.numbers[one.column as usize].similarity(a, b))
             }
-            (None, None) if one.value == other.value && one.signs != other.signs => {
+            (None, None) if one.value == other.value && one.signs.differ_from(other.signs) => {
                 Some(MISTYPED_SIMILARITY)
             }
             _ if one.value == other.value => Some(1.0),

@@ -37,46 +37,50 @@ pub(crate) fn differences<'a>(
         let [row, twin] = pair.map(|it| &rows[it as usize]);
         let pairs = row.cells_of(own).filter_map(move |cell| {
             // A year's value would hide those of its quarters.
-            let overlapping = || {
+            let nested = || {
                 let period = |it: &TableCell| comparer.table.periods[it.period as usize];
-                (twin.cells_of(other)).find(|it| overlap([period(cell), period(it)]))
+                (twin.cells_of(other)).find(|it| are_nested([period(cell), period(it)]))
             };
-            Some([cell, twin.cell((other, cell.period)).or_else(overlapping)?])
+            Some([cell, twin.cell((other, cell.period)).or_else(nested)?])
         });
         let telling = pairs.filter(|pair| pair.iter().any(|it| it.number != Some(0.0)));
         telling.map(|pair| !are_equal(comparer, pair))
     })
 }
 
-/// Whether two periods share any time. Undated values overlap nothing.
-fn overlap([one, other]: [PeriodEnds; 2]) -> bool {
-    let precedes = |[_, end]: PeriodEnds, [start, _]: PeriodEnds| {
-        end.zip(start).is_some_and(|(end, start)| end <= start)
+/// Whether one of two periods lies within the other. Neither may be undated.
+fn are_nested([one, other]: [PeriodEnds; 2]) -> bool {
+    let contains = |[start, end]: PeriodEnds, [inner_start, inner_end]: PeriodEnds| {
+        start <= inner_start && end.is_none_or(|end| inner_end.is_some_and(|it| it <= end))
     };
-    ![one, other].contains(&[None; 2]) && !precedes(one, other) && !precedes(other, one)
+    ![one, other].contains(&[None; 2]) && (contains(one, other) || contains(other, one))
 }
 
 fn are_equal(comparer: &RowComparer, [one, other]: [&TableCell; 2]) -> bool {
     let is_rounded = |cell: &TableCell, exact: &TableCell| {
         let numbers = cell.number.zip(comparer.number_in_unit_of(exact, cell));
-        numbers.is_some_and(|(rounded, exact)| is_rounding(rounded, exact))
+        numbers.is_some_and(|(rounded, exact)| is_rounding(rounded, exact, one.unit != other.unit))
     };
     match one.number.and(other.number) {
-        // A bare number may be in any currency.
-        Some(_) if one.signs != other.signs && one.signs.min(other.signs) > 0 => false,
+        _ if one.signs.differ_from(other.signs) => false,
         Some(_) => is_rounded(one, other) || is_rounded(other, one),
-        None => (one.value, one.signs) == (other.value, other.signs),
+        None => one.value == other.value,
     }
 }
 
 /// Whether `exact` gives `rounded` if it is rounded to as many decimal places.
-fn is_rounding(rounded: f64, exact: f64) -> bool {
+fn is_rounding(rounded: f64, exact: f64, is_converted: bool) -> bool {
     let is_whole = |number: f64| (number - number.round()).abs() < 1e-6;
     let mut scales = (0..PLACES_MAX).map(|places| 10_f64.powi(places));
     let scale = scales.find(|scale| is_whole(rounded * scale));
     let step = scale.unwrap_or(10_f64.powi(PLACES_MAX)).recip();
     // Zero is a rounding of any small figure, and a small whole number of many.
-    rounded == exact || (rounded - exact).abs() <= (step / 2.0).min(exact.abs() / 500.0)
+    let share_max = if step < 1.0 || is_converted {
+        0.01
+    } else {
+        0.002
+    };
+    rounded == exact || (rounded - exact).abs() <= (step / 2.0).min(exact.abs() * share_max)
 }
 
 #[test]
@@ -90,7 +94,13 @@ fn a_number_equals_its_rounding_and_no_figure_near_it() {
         (0.0, 0.04, false),
         (3.0, 3.4, false),
         (120.0, 119.5, false),
+        (4.1, 4.137, true),
     ] {
-        assert_eq!(is_rounding(rounded, exact), expected, "{rounded} {exact}");
+        assert_eq!(
+            is_rounding(rounded, exact, false),
+            expected,
+            "{rounded} {exact}"
+        );
     }
+    assert!(is_rounding(60.0, 60.35, true));
 }

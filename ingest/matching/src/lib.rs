@@ -52,6 +52,7 @@ mod objections;
 mod parallel;
 mod reasons;
 mod scores;
+mod signs;
 mod source_pairs;
 mod subjects;
 mod table;

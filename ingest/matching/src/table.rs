@@ -2,6 +2,7 @@
 
 use crate::kinds::ValueShape;
 use crate::known::JoinedNames;
+use crate::signs::ValueSigns;
 use crate::words::{self, TextWord, Vocabulary};
 use std::collections::BTreeMap;
 
@@ -98,8 +99,7 @@ pub(crate) struct TableCell {
     /// A hash that equal values share: texts that differ only in case, accents, spaces and signs,
     /// and whole numbers that differ only in leading zeros.
     pub(crate) value: u64,
-    /// A hash of the signs that change the meaning of the text or the unit, as in `A+` and `A-`.
-    pub(crate) signs: u16,
+    pub(crate) signs: ValueSigns,
     pub(crate) shape: ValueShape,
     pub(crate) number: Option<f64>,
     /// The beginning of a text as it is written; empty for a number.
@@ -179,8 +179,8 @@ impl RowTable {
                 None => words::hash(self.vocabulary.letters(&words)),
             },
             signs: match cell.value {
-                StatedValue::Text(text) => words::telling_signs(text),
-                StatedValue::Number(_) => words::telling_signs(cell.unit),
+                StatedValue::Text(text) => ValueSigns::of(text),
+                StatedValue::Number(_) => ValueSigns::of(cell.unit),
             },
             shape: ValueShape::of(cell.value, number),
             quoted: cell.value.quoted().into(),

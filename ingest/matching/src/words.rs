@@ -104,20 +104,6 @@ impl Vocabulary {
     }
 }
 
-/// A hash of the signs that tell `AA+` from `AA-`, `C++` from `C#`, `<5` from `>5` and `$5` from
-/// `€5`. It is 0 if a text has none. A plus or a hash sign before a number tells nothing.
-pub(crate) fn telling_signs(text: &str) -> u16 {
-    let text = text.trim();
-    let signs = text.char_indices().filter(|(at, sign)| match sign {
-        '+' | '#' => !text[at + 1..].starts_with(|it: char| it.is_alphanumeric() || it == ' '),
-        '-' => at + 1 == text.len(),
-        _ => "<>≤≥$€£¥".contains(*sign),
-    });
-    signs.fold(0, |hash, (_, sign)| {
-        hash.wrapping_mul(31).wrapping_add(sign as u16)
-    })
-}
-
 /// Removes the strokes that Unicode does not treat as accents.
 fn without_stroke(letter: char) -> char {
     match letter {

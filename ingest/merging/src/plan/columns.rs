@@ -49,9 +49,11 @@ struct ColumnGroup(Vec<GroupMember>);
 struct PlannedPredicates(Vec<BTreeSet<String>>);
 
 /// Gives each group a distinct predicate, and updates the mappings of new files accordingly.
+/// `looked_up` has the indexes of the files whose rows others look up.
 pub(super) fn name_columns(
     files: &mut [DraftedFile],
     groups: Vec<Vec<SourceColumn>>,
+    looked_up: &BTreeSet<usize>,
 ) -> Vec<MergedColumn> {
     let mut planned = PlannedPredicates::of(files);
     let groups = groups
@@ -101,7 +103,7 @@ pub(super) fn name_columns(
             separate: Vec::new(),
         });
     }
-    note_namesakes(&mut groups);
+    note_namesakes(&mut groups, looked_up);
     let predicates = Vec::from_iter(merged.iter().map(|it| it.predicate.clone()));
     for (group, own) in groups.iter().zip(&mut merged) {
         let others = groups.iter().zip(&predicates);
@@ -116,11 +118,14 @@ pub(super) fn name_columns(
 }
 
 /// Makes each new column that was not matched with the first one of its name a rival of that one,
-/// so that the user learns how to merge them. Each file may have ids of its own.
-fn note_namesakes(groups: &mut [ColumnGroup]) {
+/// so that the user learns how to merge them. Ids and looked-up columns are no rivals.
+fn note_namesakes(groups: &mut [ColumnGroup], looked_up: &BTreeSet<usize>) {
     let mut firsts = BTreeMap::new();
-    for group in groups.iter_mut().filter(|it| !is_id(&it.plain_name())) {
+    for group in groups {
         let files = BTreeSet::from_iter(group.0.iter().map(|it| it.position[0]));
+        if is_id(&group.plain_name()) || !files.is_disjoint(looked_up) {
+            continue;
+        }
         let (position, first_files) = firsts
             .entry(group.plain_name())
             .or_insert_with(|| (group.lead().position, files.clone()));
@@ -129,6 +134,9 @@ fn note_namesakes(groups: &mut [ColumnGroup]) {
             .iter_mut()
             .filter(|it| !it.is_settled && it.has_header);
         for member in new.filter(|_| files.is_disjoint(first_files)) {
+            member
+                .rival
+                .take_if(|it| !first_files.contains(&it.position[0]));
             member.rival.get_or_insert_with(|| RivalColumn {
                 position: *position,
                 reason: "they have only their name in common".to_owned(),

@@ -334,7 +334,14 @@ impl PlanDraft {
         let groups = (groups.into_iter()).flat_map(|it| split_off_own_ids(it, &files, &tables));
         let groups = groups.flat_map(|it| split_by_role(it, &rows, &names));
         let groups = groups.chain(links).collect();
-        let merged = name_columns(&mut files, groups);
+        let planned = files
+            .iter()
+            .filter(|it| it.file.place.looked_up_by.is_some());
+        let looked_up = planned
+            .map(|it| it.number)
+            .chain(look_ups.iter().map(|it| it.to));
+        let looked_up = looked_up.collect();
+        let merged = name_columns(&mut files, groups, &looked_up);
         let mut entries = Vec::new();
         for target in files
             .iter_mut()

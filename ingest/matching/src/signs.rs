@@ -1,0 +1,73 @@
+//! The signs that change the meaning of a value, although its words stay the same.
+
+/// The telling signs of a text or a unit.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ValueSigns {
+    /// A hash of the signs in `AA+`, `AA-`, `C++`, `C#` and `<5`; 0 if there are none.
+    grade: u16,
+    /// The first sign of a currency, or 0.
+    currency: u16,
+}
+
+impl ValueSigns {
+    pub(crate) fn of(text: &str) -> Self {
+        let text = text.trim();
+        let signs = text.char_indices().filter_map(|(at, written)| {
+            let (before, after) = (&text[..at], &text[at + written.len_utf8()..]);
+            let ends_word = || {
+                let mut rest = after.trim_start_matches(written).chars();
+                before
+                    .trim_end_matches(written)
+                    .ends_with(char::is_alphabetic)
+                    && rest.next().is_none_or(char::is_whitespace)
+            };
+            let is_bound = || {
+                let number = after.trim_start_matches([' ', '=']);
+                before.is_empty() && number.starts_with(char::is_numeric) && !text.contains('@')
+            };
+            match written {
+                '+' | '#' => ends_word().then_some(written),
+                '-' | '−' | '–' => ends_word().then_some('-'),
+                '<' | '≤' => is_bound().then_some('<'),
+                '>' | '≥' => is_bound().then_some('>'),
+                _ => None,
+            }
+        });
+        let currency = text.chars().find(|it| "$€£¥₹".contains(*it));
+        Self {
+            grade: signs.fold(0, |hash, sign| {
+                hash.wrapping_mul(31).wrapping_add(sign as u16)
+            }),
+            currency: currency.map_or(0, |it| it as u16),
+        }
+    }
+
+    /// Whether values with the same words differ. A bare amount may be in any currency.
+    pub(crate) fn differ_from(self, other: Self) -> bool {
+        let have_currencies = self.currency.min(other.currency) > 0;
+        self.grade != other.grade || (have_currencies && self.currency != other.currency)
+    }
+}
+
+#[test]
+fn grades_bounds_and_currencies_tell_values_apart_and_punctuation_does_not() {
+    for (one, other, expected) in [
+        ("AA+", "AA-", true),
+        ("AA+", "AA", true),
+        ("C++", "C#", true),
+        ("<5", ">5", true),
+        ("$5", "€5", true),
+        ("$10k-$20k", "10k - 20k", false),
+        ("AA+ (stable)", "AA- (stable)", true),
+        ("AA-", "AA−", false),
+        ("<=3", "≤3", false),
+        ("1990-", "1990", false),
+        ("+44 20", "44 20", false),
+        ("Flat #4", "Flat 4", false),
+        ("Mining > Fir", "Mining / Fir", false),
+        ("<1a@x.org>", "1a@x.org", false),
+    ] {
+        let differ = ValueSigns::of(one).differ_from(ValueSigns::of(other));
+        assert_eq!(differ, expected, "{one} {other}");
+    }
+}
