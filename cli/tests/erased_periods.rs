@@ -77,4 +77,7 @@ fn an_export_with_a_value_that_was_allowed_again_can_be_imported_twice() {
     let copy = copy_of(&node, "");
     copy.run("import all.ndjson --apply-rulings");
     assert_eq!(table(&copy), "ada,secret");
+    erase_phone(&copy, "ada");
+    let allowed = copy.output("import all.ndjson --apply-rulings --allow-erased");
+    assert_eq!(allowed.status.code(), Some(3));
 }

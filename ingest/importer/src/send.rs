@@ -111,10 +111,12 @@ struct SignedLine {
 }
 
 impl SignedLine {
-    /// The claim, if this import has signed it, or an earlier one whose export this is.
-    fn imported_claim(&self) -> Option<Assertion> {
+    /// The claim, if this import has signed it, or an earlier one whose export this is. An erased
+    /// record cannot return, so it is a failure if the `client` allows erased data.
+    fn imported_claim(&self, client: &NodeClient) -> Option<Assertion> {
         match &self.record {
             SignedRecord::Claim(record) => record.body().assertion().cloned(),
+            SignedRecord::Text(_) if !client.refuses_erased_subjects() => None,
             SignedRecord::Text(line) => {
                 let record = parse_envelope(line, None).ok()?;
                 let claim = record.body().assertion()?;
@@ -409,7 +411,7 @@ impl BatchSender<'_> {
                     // erased.
                     if self.sends_rows
                         && code == "erased"
-                        && let Some(claim) = signed.imported_claim()
+                        && let Some(claim) = signed.imported_claim(self.client)
                     {
                         report.leave_out_value(cell_of(ClaimArchive::of(&claim).claim()));
                         return false;

@@ -170,6 +170,11 @@ impl NodeClient {
         }
     }
 
+    /// Whether [`Self::refusing_erased_subjects`] is set.
+    pub fn refuses_erased_subjects(&self) -> bool {
+        self.refuses_erased_subjects
+    }
+
     /// Lets the client fail over to the members that the admin listener `admin` lists. This has no
     /// effect on the client of a [`TransientNode`].
     #[must_use]
