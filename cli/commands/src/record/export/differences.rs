@@ -45,6 +45,14 @@ pub(super) fn count_ended(client: &NodeClient, cells: &ReplacedCells) -> Result<
 }
 
 impl QuestionVerdicts {
+    fn note_replaced(&mut self, page: &Value) {
+        for excluded in listed(page, "/result/answers/0/excluded") {
+            if matches!(text(excluded, "/reason"), Some("outdated" | "superseded")) {
+                self.replaced.extend(id_at(excluded, "/claim/id"));
+            }
+        }
+    }
+
     fn of(client: &NodeClient, [subject, predicate]: &[String; 2]) -> Result<Self, ClientError> {
         let read = |time: &str, cursor: Option<&str>| {
             let terms = [
@@ -59,6 +67,8 @@ impl QuestionVerdicts {
             client.get_in_turn("/v1/query", &terms)?.taken()
         };
         let mut verdicts = Self::default();
+        // A claim that is replaced in all of its period has no place in the timeline.
+        verdicts.note_replaced(&read("any", None)?);
         let mut periods = read("each", None)?;
         loop {
             // A timeline does not say why a claim is left out of a period.
@@ -66,11 +76,7 @@ impl QuestionVerdicts {
                 let page = read(text(answer, "/period/valid_at").unwrap_or("any"), None)?;
                 let candidates = listed(&page, "/result/answers/0/candidates");
                 (verdicts.counting).extend(candidates.filter_map(|it| id_at(it, "/id")));
-                for excluded in listed(&page, "/result/answers/0/excluded") {
-                    if matches!(text(excluded, "/reason"), Some("outdated" | "superseded")) {
-                        verdicts.replaced.extend(id_at(excluded, "/claim/id"));
-                    }
-                }
+                verdicts.note_replaced(&page);
             }
             match text(&periods, "/meta/cursor") {
                 Some(cursor) => periods = read("each", Some(cursor))?,
