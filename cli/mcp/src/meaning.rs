@@ -100,9 +100,11 @@ impl AgentEmbedder {
         texts: &[String],
         vectors: &mut Vec<Result<Vector, EmbeddingError>>,
     ) -> Result<(), CommandFailure> {
-        let until = self.clock.monotonic() + COMPLETING_MAX;
+        // The first request does not count, since the service may have to load its model.
+        let mut until = None;
         while vectors.len() < texts.len() {
-            let Some(count) = self.batch_size(until) else {
+            let end = self.clock.monotonic() + COMPLETING_MAX;
+            let Some(count) = self.batch_size(until.unwrap_or(end)) else {
                 let why = "the embeddings service is too slow for so many values";
                 return Err(CommandFailure::Failed(why.to_owned()));
             };
@@ -113,6 +115,7 @@ impl AgentEmbedder {
                 vectors.extend(done.vectors);
                 done.failure.map_or(Ok(()), Err)
             })?;
+            until.get_or_insert(self.clock.monotonic() + COMPLETING_MAX);
         }
         Ok(())
     }
@@ -141,8 +144,11 @@ impl AgentEmbedder {
             vector: vectors.pop().unwrap_or_default(),
         });
         searches = host::lock(&self.searches);
-        searches.push_front((words.to_owned(), meaning.as_ref().ok().cloned()));
-        searches.truncate(SEARCHES_KEPT_MAX);
+        // A failure must not end the paging of an earlier search.
+        if meaning.is_ok() || searches.iter().all(|(it, _)| it != words) {
+            searches.push_front((words.to_owned(), meaning.as_ref().ok().cloned()));
+            searches.truncate(SEARCHES_KEPT_MAX);
+        }
         meaning
     }
 
