@@ -1623,7 +1623,9 @@ function zoneRule(name) {
 function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
-  const isLocal = typeof time === "string" && /^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(time);
+  // `Date` knows the local time only in a zone that has a name.
+  const isLocal = /^\d{4}-\d\d-\d\d[T ]\d\d:[\d:.]+$/.test(String(time)) &&
+    /^[-+]|;/.test(localZone());
   if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zoneOffsets();
   const onClocks = isLocal
