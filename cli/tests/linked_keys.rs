@@ -412,3 +412,18 @@ fn a_dispute_is_mine_if_another_key_of_my_source_signed_a_side() {
         );
     }
 }
+
+#[test]
+fn a_linked_key_sees_its_own_claims_under_its_name() {
+    let node = NodeFolder::start();
+    node.run("identity add --name ann --key-dir old");
+    let ann = key_of(&node, "ann", "old");
+    node.run(&format!(
+        "identity join laptop --identity {ann} --key-dir new"
+    ));
+    let laptop = key_of(&node, "laptop", "new");
+    node.run(&format!("identity link {laptop} --key ann --key-dir old"));
+    node.run("assert p://a price 10 --key laptop --key-dir new");
+    let shown = node.prints("query p://a price --key-dir new");
+    assert!(shown.contains("100.0 %  laptop"), "{shown}");
+}
