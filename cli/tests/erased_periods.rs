@@ -41,6 +41,23 @@ fn an_erased_import_with_periods_still_ends_the_values_without_one() {
 }
 
 #[test]
+fn withdrawing_one_source_of_a_file_with_periods_brings_back_what_it_had_replaced() {
+    let node = NodeFolder::start();
+    let titles = ["Old", "One", "Two"];
+    let sources = titles.map(|it| format!("[{it}]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n"));
+    node.write("sources.toml", &sources.concat());
+    let line = IMPORT.replace("Shop", "{by}") + " --sources sources.toml";
+    node.write("staff.csv", "id,by,phone\nada,Old,a\nbob,Old,b\n");
+    node.run(&line);
+    node.write("staff.csv", "id,by,phone\nada,One,x\nbob,Two,y\n");
+    node.run(&format!("{line} --period 2020"));
+    let answer = node.json(&format!("query p://ada phone {IN_2020}"));
+    let source = answer["result"]["answers"][0]["winner"]["source_hash"].as_str();
+    node.run(&format!("retract {} --key Shop", source.unwrap()));
+    assert!(table_with(&node, IN_2020).contains(",a"));
+}
+
+#[test]
 fn an_export_of_one_source_warns_of_the_earlier_rows_of_a_series() {
     let node = NodeFolder::start();
     let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\

@@ -11,7 +11,7 @@ use crate::known_claims::ask_each;
 use crate::report::SHOWN_MAX;
 use crate::shares::{ImportShares, overtaken};
 use crate::temporary::{damaged_temporary_file, no_temporary_file};
-use api_types::answer::{ListedStatement, StatementList, TableMeta};
+use api_types::answer::{ListedCell, ListedStatement, StatementList, TableMeta};
 use common::failure::CommandFailure;
 use common::failure::refuse_damaged;
 use common::sorter::SortedEntries;
@@ -472,11 +472,17 @@ impl ComparedFile {
         self.foreign_cells += if is_foreign { cells.len() as u64 } else { 0 };
         let is_any_signed = cells.iter().any(|(.., verdict)| verdict.signs_any());
         let are_all_signed = !self.takes_editions && is_any_signed && are_tied(claims);
-        // The answer without a period must stay ended if the claims that replace it go missing.
-        let undated = known.get(&(first.agent, first.predicate, ""));
+        // The table's answer without a period must stay ended if the claims that replace it go
+        // missing. Only an edition with one source record can be withdrawn as those claims can.
+        let undated = known
+            .get(&(first.agent, first.predicate, ""))
+            .map(|it| it.cell);
+        let is_of_table = |it: &ListedCell| !it.outside_table && it.loose_until.is_none();
         let replaces = is_any_signed && self.takes_editions && !self.options.add;
         if let Some(source) = self.sources.get_mut(&first.agent)
-            && undated.is_some_and(|it| replaces && it.cell.claims > 0)
+            && undated.is_some_and(|it| replaces && it.claims > 0 && is_of_table(it))
+            && !source.extent.has_other_sources
+            && source.extent.dating() != EditionDating::PerClaim
         {
             let cell = first.cell();
             source.emptied.push(ClaimCell { period: "", ..cell }.key());
