@@ -23,6 +23,8 @@ const SLOW_FAILURE: Duration = PATIENCE_OF_CALLS.saturating_add(Duration::from_s
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
+/// The time that a search has for that after it has waited for other searches.
+const FILLING_MIN: Duration = Duration::from_millis(500);
 /// After this time, `remember` stores its other values without vectors.
 const COMPLETING_MAX: Duration = Duration::from_secs(5);
 /// The number of searches whose vectors are kept for their further pages.
@@ -165,12 +167,13 @@ impl AgentEmbedder {
         }
         // The wait for other searches counts too.
         let until = self.clock.monotonic() + FILLING_MAX;
+        let failed = &mut host::lock(&self.failed);
         let mut filling = VectorFilling {
             embedder: self,
             call,
             meaning,
-            failed: &mut host::lock(&self.failed),
-            until,
+            failed,
+            until: until.max(self.clock.monotonic() + FILLING_MIN),
             skipped: 0,
         };
         let has_more = filling.fill_pages(subjects.clone());
@@ -220,6 +223,7 @@ impl VectorFilling<'_> {
         let MeaningSearch { model, vector } = self.meaning;
         terms.push(("limit", BATCH_TEXTS_MAX.to_string()));
         terms.push(("writable", "true".to_owned()));
+        let mut again = Vec::new();
         loop {
             let page = match (self.call.client).unembedded(model, vector.as_slice().len(), &terms) {
                 // An agent that may only read relies on the vectors of others.
@@ -230,22 +234,39 @@ impl VectorFilling<'_> {
             let now = self.embedder.clock.monotonic();
             let resting = claims.extract_if(.., |it| self.failed.is_resting(&it.id, now));
             self.skipped += resting.count();
-            claims.sort_by_key(|it| self.failed.count(&it.id));
-            while !claims.is_empty() {
-                let Some(count) = self.embedder.batch_size(self.until) else {
-                    return Ok(true);
-                };
-                let untried = claims.partition_point(|it| self.failed.count(&it.id) == 0);
-                self.fill(&Vec::from_iter(claims.drain(..count.min(untried).max(1))))?;
+            again.extend(claims.extract_if(.., |it| self.failed.count(&it.id) > 0));
+            if !self.fill_in_time(claims, BATCH_TEXTS_MAX)? {
+                return Ok(true);
             }
-            if page.cursor.is_none() || self.embedder.clock.monotonic() >= self.until {
-                return Ok(page.cursor.is_some());
+            // The texts that have failed before go last, and singly.
+            if page.cursor.is_none() {
+                again.sort_by_key(|it| self.failed.count(&it.id));
+                return Ok(!self.fill_in_time(again, 1)?);
+            }
+            if self.embedder.clock.monotonic() >= self.until {
+                return Ok(true);
             }
             terms = with(&terms, "cursor", page.cursor);
         }
     }
 
-    /// Stores the vectors of these claims. The next search repeats what fails.
+    /// Sends these claims in batches of at most `count_max`. Returns false if the time is up.
+    fn fill_in_time(
+        &mut self,
+        mut claims: Vec<UnembeddedClaim>,
+        count_max: usize,
+    ) -> Result<bool, CommandFailure> {
+        while !claims.is_empty() {
+            let Some(count) = self.embedder.batch_size(self.until) else {
+                return Ok(false);
+            };
+            let count = count.min(count_max).min(claims.len());
+            self.fill(&Vec::from_iter(claims.drain(..count)))?;
+        }
+        Ok(true)
+    }
+
+    /// Stores the vectors of these claims.
     fn fill(&mut self, claims: &[UnembeddedClaim]) -> Result<(), CommandFailure> {
         let AgentEmbedder {
             service,
@@ -257,9 +278,9 @@ impl VectorFilling<'_> {
         let call = self.call;
         let began = clock.monotonic();
         host::lock(filling_pause).must_be_over(began)?;
-        let (service, key) = (service.clone().hasty(), &call.memory.key.secret);
+        let key = &call.memory.key.secret;
         let dimensions = self.meaning.vector.as_slice().len();
-        let done = (call.client).embed_claims(&service, dimensions, claims, key, call.now());
+        let done = (call.client).embed_claims(service, dimensions, claims, key, call.now());
         let done = done.inspect_err(|error| host::lock(filling_pause).begin(error, began))?;
         let now = clock.monotonic();
         for claim in done.skipped.iter().map(|(it, _)| it).chain(&done.suspects) {

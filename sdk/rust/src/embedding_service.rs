@@ -123,15 +123,6 @@ impl EmbeddingService {
         }
     }
 
-    /// Repeats no request that the service has answered, for work that is tried again later anyway.
-    #[must_use]
-    pub fn hasty(self) -> Self {
-        Self {
-            patience: Duration::ZERO,
-            ..self
-        }
-    }
-
     /// The name under which the service's vectors are stored.
     pub fn model(&self) -> &ModelName {
         &self.model
