@@ -104,6 +104,7 @@ impl AgentEmbedder {
     ) -> Result<(), CommandFailure> {
         // The first request does not count, since the service may have to load its model.
         let mut until = None;
+        host::lock(&self.pace).begin_call();
         while vectors.len() < texts.len() {
             let end = self.clock.monotonic() + COMPLETING_MAX;
             let Some(count) = self.batch_size(until.unwrap_or(end)) else {
@@ -168,6 +169,7 @@ impl AgentEmbedder {
         // The wait for other searches counts too.
         let until = self.clock.monotonic() + FILLING_MAX;
         let failed = &mut host::lock(&self.failed);
+        host::lock(&self.pace).begin_call();
         let mut filling = VectorFilling {
             embedder: self,
             call,

@@ -16,11 +16,16 @@ pub(super) struct ServicePace {
     fastest: Option<Duration>,
     /// The number of texts in the last request with several, and its time.
     last_batch: Option<(usize, Duration)>,
-    /// The most texts that a request has had.
+    /// The most texts that a request of the present call has had.
     largest: usize,
 }
 
 impl ServicePace {
+    /// Starts a call with a small batch, since its texts may be longer or the service slower.
+    pub(super) fn begin_call(&mut self) {
+        self.largest = 0;
+    }
+
     /// Notes that a request with `count` texts has succeeded.
     pub(super) fn note(&mut self, count: usize, took: Duration) {
         self.fastest = Some(self.fastest.map_or(took, |it| it.min(took)));
@@ -57,5 +62,7 @@ fn a_fixed_delay_does_not_shrink_the_batches_and_a_cost_for_each_text_does() {
             count
         });
         assert_eq!(counts, expected);
+        pace.begin_call();
+        assert_eq!(pace.count_for(Duration::from_secs(2)), GROWTH);
     }
 }

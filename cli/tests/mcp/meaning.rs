@@ -28,13 +28,17 @@ fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
         let data = Vec::from_iter(asked["input"].as_array().unwrap().iter().map(vector));
         is_down.fetch_or(body.contains("poison"), Ordering::Relaxed);
         let fails = is_down.load(Ordering::Relaxed) || headers.contains_key("authorization");
-        std::thread::sleep(Duration::from_millis(200) * body.matches("slow").count() as u32);
-        std::future::ready(match fails {
+        let delay = Duration::from_millis(200 * body.matches("slow").count() as u64);
+        let response = match fails {
             false if body.contains("bitter") => (StatusCode::INTERNAL_SERVER_ERROR, String::new()),
             true if body.contains("poison") => (StatusCode::BAD_GATEWAY, "crashed".to_owned()),
             true => (StatusCode::SERVICE_UNAVAILABLE, "down".to_owned()),
             false => (StatusCode::OK, json!({"data": data}).to_string()),
-        })
+        };
+        async move {
+            tokio::time::sleep(delay).await;
+            response
+        }
     };
     let service = axum::Router::new().route("/v1/embeddings", axum::routing::post(embed));
     let listener = runtime
@@ -150,8 +154,8 @@ fn texts_that_fail_hold_up_no_older_claim_and_an_outage_breaks_no_paging() {
     awaited("a://21", || node.run("search bitter --prefix a://21"));
     let ann = node.agent(&format!("ann {flags}"));
     let search = |terms: Value| ann.call(&[], "search", &terms);
-    let first = (0..5).map(|_| search(json!({"words": "dog", "limit": 1})));
-    let first = first.last().unwrap();
+    let pages = Vec::from_iter((0..5).map(|_| search(json!({"words": "dog", "limit": 1}))));
+    let first = pages.last().unwrap();
     assert!(first.contains("beagle"), "{first}");
     is_down.store(true, Ordering::Relaxed);
     let cursor = first
