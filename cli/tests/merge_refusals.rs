@@ -104,6 +104,43 @@ fn a_row_that_is_renamed_beside_a_refused_line_keeps_its_subject() {
 }
 
 #[test]
+fn a_stale_row_keeps_no_join_against_a_refusal_or_a_certain_match() {
+    let firms = [
+        "Alder Tools,Leeds",
+        "Birch Foods,York",
+        "Cedar Mining,Hull",
+        "Elm Energy,Perth",
+    ];
+    let text = |id: &str| {
+        let rows = firms
+            .iter()
+            .zip(1..)
+            .map(|(firm, at)| format!("{id}{at},{firm}\n"));
+        format!("{id}_id,company,city\n{}", String::from_iter(rows))
+    };
+    let [crm, billing, web] = ["c", "b", "w"].map(text);
+    let node = merged(
+        &[
+            ("crm.csv", &crm),
+            ("billing.csv", &billing),
+            ("web.csv", &web),
+        ],
+        "",
+    );
+    edit(&node, "crm.csv", "Hull", "Hull,x");
+    node.run("alias refuse merged://web/w3 merged://billing/b3");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    let stale = row(&node, "crm/c3");
+    assert!(stale.contains("b3") != stale.contains("w3"), "{stale}");
+
+    let node = merged(&[("crm.csv", &crm), ("billing.csv", &billing)], "");
+    edit(&node, "crm.csv", "Hull", "Hull,x");
+    edit(&node, "billing.csv", "Cedar Mining,Hull\nb4,", "");
+    assert_eq!(node.output("merge").status.code(), Some(3));
+    assert_eq!(row(&node, "crm/c4"), "c4,Elm Energy,Perth,b3");
+}
+
+#[test]
 fn a_cell_that_is_too_long_counts_as_dropped() {
     let files = [("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)];
     let node = merged(&files, "");

@@ -50,26 +50,30 @@ pub(super) fn keep_joins(
         own.map(|file| (former.root(subject), *file))
     });
     let held = BTreeSet::from_iter(held);
-    // A row that the last run has left alone is only a look-alike.
+    // A row that the last run has left alone is only a look-alike, unless its match is certain.
     let intrudes = |row: &String, partner: &str| {
         let mut own = places.get(row).into_iter().flatten();
         known.earlier.0.contains_key(row)
             && !former.joins([row, partner])
             && own.any(|file| held.contains(&(former.root(partner), *file)))
     };
-    joins.retain(|it| !intrudes(&it.from, &it.to) && !intrudes(&it.to, &it.from));
+    joins.retain(|it| {
+        it.score >= 1.0 || !(intrudes(&it.from, &it.to) || intrudes(&it.to, &it.from))
+    });
 
     let found = joins.iter().map(|it| [&*it.from, &*it.to]);
     let groups: JoinedNames = found
         .chain(names(&known.joined, AliasKind::Subject))
         .collect();
     let places = files_by_group(files, &groups);
+    let refused = names(&known.refused, AliasKind::Subject).filter(|it| former.joins(*it));
+    let leaving = BTreeSet::from_iter(refused.map(|[from, _]| from));
     let mut succeeded = BTreeSet::new();
     for pair in known.own.keys() {
         let sides = [&pair.from, &pair.to];
         let is_open = sides.iter().any(|it| stale.contains(*it))
             && !groups.joins([&pair.from, &pair.to])
-            && !known.refused.contains(pair)
+            && !leaving.contains(&*pair.from)
             && !known.refused.contains(&pair.reversed());
         match sides.map(|it| places.get(groups.root(it)).filter(|_| is_open)) {
             [Some(one), Some(other)] if one.is_disjoint(other) => joins.push(ProposedAlias {
