@@ -530,6 +530,14 @@ fn the_figure_of_a_year_hides_none_of_its_quarters() {
     });
     node.run("merge a.csv b.csv --on code");
     assert!(read(&node, "merged.csv").contains("2019-Q2,K1,4002,1005"));
+
+    let both = with_files();
+    let years = read(&node, "a.csv").replace("year", "period");
+    both.write("a.csv", &years);
+    let quarters = read(&node, "b.csv");
+    both.write("b.csv", &(years + quarters.split_once('\n').unwrap().1));
+    let done = both.json("merge a.csv b.csv --on code");
+    assert_eq!(done["separate_columns"], json!([]));
 }
 
 #[test]

@@ -36,10 +36,12 @@ pub(crate) fn differences<'a>(
     both_ways.flatten().flat_map(move |pair| {
         let [row, twin] = pair.map(|it| &rows[it as usize]);
         let pairs = row.cells_of(own).filter_map(move |cell| {
-            // A year's value would hide those of its quarters.
+            // A year's value would hide those of its quarters, unless their source has it too.
             let nested = || {
                 let period = |it: &TableCell| comparer.table.periods[it.period as usize];
-                (twin.cells_of(other)).find(|it| are_nested([period(cell), period(it)]))
+                let unpaired = |it: &&TableCell| row.cell((own, it.period)).is_none();
+                (twin.cells_of(other).filter(unpaired))
+                    .find(|it| are_nested([period(cell), period(it)]))
             };
             Some([cell, twin.cell((other, cell.period)).or_else(nested)?])
         });

@@ -1,5 +1,8 @@
 //! The signs that change the meaning of a value, although its words stay the same.
 
+/// The most letters that a grade like `BBB+` has.
+const GRADE_LETTERS_MAX: usize = 3;
+
 /// The telling signs of a text or a unit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ValueSigns {
@@ -14,20 +17,21 @@ impl ValueSigns {
         let text = text.trim();
         let signs = text.char_indices().filter_map(|(at, written)| {
             let (before, after) = (&text[..at], &text[at + written.len_utf8()..]);
-            let ends_word = || {
-                let mut rest = after.trim_start_matches(written).chars();
-                before
-                    .trim_end_matches(written)
-                    .ends_with(char::is_alphabetic)
-                    && rest.next().is_none_or(char::is_whitespace)
+            // A grade is a short word that ends the text, or has a remark after it.
+            let ends_grade = || {
+                let letters = before.trim_end_matches(written).chars().rev();
+                let length = letters.take_while(|it| it.is_alphabetic()).count();
+                let rest = after.trim_start_matches(written);
+                (1..=GRADE_LETTERS_MAX).contains(&length)
+                    && (rest.is_empty() || rest.starts_with(" ("))
             };
             let is_bound = || {
                 let number = after.trim_start_matches([' ', '=']);
                 before.is_empty() && number.starts_with(char::is_numeric) && !text.contains('@')
             };
             match written {
-                '+' | '#' => ends_word().then_some(written),
-                '-' | '−' | '–' => ends_word().then_some('-'),
+                '+' | '#' => ends_grade().then_some(written),
+                '-' | '−' | '–' => ends_grade().then_some('-'),
                 '<' | '≤' => is_bound().then_some('<'),
                 '>' | '≥' => is_bound().then_some('>'),
                 _ => None,
@@ -61,6 +65,8 @@ fn grades_bounds_and_currencies_tell_values_apart_and_punctuation_does_not() {
         ("AA+ (stable)", "AA- (stable)", true),
         ("AA-", "AA−", false),
         ("<=3", "≤3", false),
+        ("PO# 1014", "PO 1014", false),
+        ("Bank- Hull", "Bank - Hull", false),
         ("1990-", "1990", false),
         ("+44 20", "44 20", false),
         ("Flat #4", "Flat 4", false),
