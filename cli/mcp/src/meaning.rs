@@ -23,8 +23,6 @@ const SLOW_FAILURE: Duration = PATIENCE_OF_CALLS.saturating_add(Duration::from_s
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
-/// The time that a search has for that after it has waited for other searches.
-const FILLING_MIN: Duration = Duration::from_millis(500);
 /// After this time, `remember` stores its other values without vectors.
 const COMPLETING_MAX: Duration = Duration::from_secs(5);
 /// The number of searches whose vectors are kept for their further pages.
@@ -175,7 +173,8 @@ impl AgentEmbedder {
             call,
             meaning,
             failed,
-            until: until.max(self.clock.monotonic() + FILLING_MIN),
+            until,
+            has_sent: false,
             skipped: 0,
         };
         let has_more = filling.fill_pages(subjects.clone());
@@ -215,6 +214,8 @@ struct VectorFilling<'a> {
     meaning: &'a MeaningSearch,
     failed: &'a mut FailedTexts,
     until: Duration,
+    /// The first request is sent however long the search has waited.
+    has_sent: bool,
     /// The number of claims on which the service has failed.
     skipped: usize,
 }
@@ -259,9 +260,11 @@ impl VectorFilling<'_> {
         count_max: usize,
     ) -> Result<bool, CommandFailure> {
         while !claims.is_empty() {
-            let Some(count) = self.embedder.batch_size(self.until) else {
+            let count = self.embedder.batch_size(self.until);
+            let Some(count) = count.or((!self.has_sent).then_some(1)) else {
                 return Ok(false);
             };
+            self.has_sent = true;
             let count = count.min(count_max).min(claims.len());
             self.fill(&Vec::from_iter(claims.drain(..count)))?;
         }

@@ -35,7 +35,8 @@ impl ServicePace {
         }
     }
 
-    /// The number of texts to send if this time is `left`. It is at least one.
+    /// The number of texts to send if this time is `left`. It is at least two, so that the cost
+    /// of a text is measured again.
     pub(super) fn count_for(&self, left: Duration) -> usize {
         let fitting = self
             .last_batch
@@ -46,7 +47,7 @@ impl ServicePace {
             });
         let fitting = fitting.and_then(|it| usize::try_from(it).ok());
         let limit = BATCH_TEXTS_MAX.min(GROWTH * self.largest.max(1));
-        fitting.map_or(limit, |it| it.clamp(1, limit))
+        fitting.map_or(limit, |it| it.clamp(2, limit))
     }
 }
 
