@@ -278,7 +278,7 @@ impl PlanFile {
         MatchedRows::of(rows, &self.plan.settings, known, &mut self.candidates)
     }
 
-    /// The sources that have a line which cannot be read.
+    /// The sources that have a line which will be refused.
     pub(crate) fn refusing_sources(&self) -> impl Iterator<Item = &str> {
         let refusing = self.surveyed.iter().filter(|it| it.has_refused_rows());
         refusing.map(|it| it.file.source())

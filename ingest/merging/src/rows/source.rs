@@ -198,6 +198,12 @@ impl SourceThing {
         }
     }
 
+    /// Whether the thing has exactly these `cells`. Those of a stale thing are in another order.
+    fn repeats(&self, cells: &[HeldCell]) -> bool {
+        self.cells == cells
+            || (self.is_stale && BTreeSet::from_iter(&self.cells) == BTreeSet::from_iter(cells))
+    }
+
     /// Gives the thing another spelling of its key, before it has a subject of its own.
     pub(super) fn respell(&mut self, key: &str) {
         for text in [&mut self.key, &mut self.first_subject, &mut self.subject] {
@@ -304,9 +310,7 @@ fn copies(things: &[SourceThing], keyless: Option<&String>) -> BTreeMap<usize, V
     {
         match *originals.entry(&thing.key).or_insert((index, &thing.cells)) {
             (original, _) if original == index => {}
-            (original, cells)
-                if BTreeSet::from_iter(cells) == BTreeSet::from_iter(&thing.cells) =>
-            {
+            (original, cells) if thing.repeats(cells) => {
                 copies.entry(original).or_default().push(index)
             }
             _ => return BTreeMap::new(),
