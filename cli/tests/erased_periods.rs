@@ -16,7 +16,8 @@ fn an_erased_value_still_ends_those_that_it_replaced_in_other_periods() {
         import(&node, "ada,new", second);
         let answer = node.json(&format!("query p://ada phone {IN_2020}"));
         let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
-        node.run(&format!("record erase {} --yes", claim.unwrap()));
+        let said = node.run(&format!("record erase {} --yes", claim.unwrap()));
+        assert!(!said.contains("NOT ended"), "{said}");
         assert!(
             !table_with(&node, IN_2020).contains("ada"),
             "{first}; {second}"
@@ -26,6 +27,29 @@ fn an_erased_value_still_ends_those_that_it_replaced_in_other_periods() {
             table_with(&node, IN_2020).contains("old"),
             "{first}; {second}"
         );
+    }
+}
+
+#[test]
+fn an_erasure_names_the_earlier_claims_that_count_again() {
+    let node = NodeFolder::start();
+    let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";
+    node.write("staff.csv", rows);
+    node.run(&format!("{IMPORT} --date {{on}}"));
+    import(&node, "bob,old cy,old", "--period 2019-2021");
+    import(&node, "bob,new", "--period 2020");
+    import(&node, "cy,new", "--period 2019-2021");
+    for (id, is_revived) in [("ada", true), ("bob", true), ("cy", false)] {
+        let winner = || {
+            let answer = node.json(&format!("query p://{id} phone {IN_2020}"));
+            answer["result"]["answers"][0]["winner"]["id"].clone()
+        };
+        let done = node.json(&format!(
+            "record erase {} --yes",
+            winner().as_str().unwrap()
+        ));
+        assert_eq!(done["may_count_again"][0], winner(), "{id}: {done}");
+        assert_eq!(winner().is_string(), is_revived, "{id}");
     }
 }
 

@@ -21,7 +21,7 @@ use model::erasure::{
 };
 use model::identities::Identities;
 use model::lens::{ExclusionReason, Rule};
-use model::record::{CellKey, Import, TableEdition};
+use model::record::{CellKey, ClaimMarks, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
 use std::cmp::Reverse;
@@ -100,6 +100,8 @@ impl Erasures {
             let then = then.await.map_err(not_read)?;
             notes.extend(then.iter().flat_map(|it| erasure.ended_claims(it)));
         }
+        let revived = erasure.not_ended_by(&notes).take(NAMED_MAX);
+        let may_count_again = revived.map(|it| it.id.to_string()).collect();
         for (note, since) in notes {
             self.note_since(note, since).await?;
         }
@@ -118,6 +120,7 @@ impl Erasures {
         Ok(RelatedClaims {
             also_erased: erasure.copies().map(|it| it.id.to_string()).collect(),
             same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
+            may_count_again,
             are_unread: false,
         })
     }
@@ -373,6 +376,29 @@ impl<'a> ClaimErasure<'a> {
         (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
     }
 
+    /// The claims that the erased one replaces at some time, and that none of these `notes` ends.
+    fn not_ended_by(&self, notes: &DatedNotes) -> impl Iterator<Item = &'a ClaimView> {
+        let erased = self.erased;
+        let counting = BTreeSet::from_iter(self.answer.candidates().map(|it| it.id));
+        let adds = ClaimMarks::of(erased.assertion.meta.pairs()).is_addition()
+            || mark(erased).is_some_and(|it| it.role == ClaimRole::Adds);
+        let replaces = !adds && counting.contains(&erased.id);
+        let outdated = exclusions(self.answer);
+        let outdated = outdated.filter(|(_, why)| *why == ExclusionReason::Outdated(erased.id));
+        let overlapped = self.older.iter().copied().filter(move |it| {
+            let shared = erased.assertion.validity.overlap(it.assertion.validity);
+            counting.contains(&it.id)
+                && shared.is_some()
+                && !spans(erased, it)
+                && !erased.spares(it.period())
+        });
+        (outdated.map(|(claim, _)| claim).chain(overlapped)).filter(move |claim| {
+            replaces
+                && self.copies().all(|it| it.id != claim.id)
+                && !notes.keys().any(|it| ends(*it, claim))
+        })
+    }
+
     /// Whether `other` is replaced in every read. An alias can be ignored or removed, a lens can
     /// leave out an epoch, and an undated claim may spare other periods.
     fn always_replaces(&self, other: &ClaimView) -> bool {
@@ -411,6 +437,16 @@ fn notes_on_evidence(
         }
     }
     Ok(notes)
+}
+
+/// Whether a note on the source of `claim` ends it.
+fn ends(note: ErasureNote, claim: &ClaimView) -> bool {
+    if let ErasureNote::ReplacedCell { edition, cell, .. } = note {
+        return cell == cell_key(claim) && mark(claim).is_none_or(|it| it.edition < edition);
+    }
+    matches!(note, ErasureNote::EndedClaims { place: ended, until, .. }
+        if ended == place(claim) && order(claim) <= until)
+        || note == ErasureNote::ended_claim(signer(claim), claim.id)
 }
 
 /// Whether `claim` is valid whenever `other` is.

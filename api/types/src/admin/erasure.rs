@@ -35,6 +35,11 @@ pub struct RecordErasure {
     /// Up to 100 other claims on the question that have the erased value, and are not erased.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
+    /// Up to 100 earlier claims of the source that may count again, since no note can end them:
+    /// the earlier rows of a series, and claims that were replaced for only a part of their period
+    /// or through an alias.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub may_count_again: Vec<String>,
     /// True if another record on the question is damaged, so that only this claim is erased. Copies
     /// of its value may stay, and a claim that it had replaced may count again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -70,6 +75,8 @@ pub struct RelatedClaims {
     pub also_erased: Vec<String>,
     /// The ids of those that stay.
     pub same_value: Vec<String>,
+    /// The ids of the replaced claims that may count again, whatever their value.
+    pub may_count_again: Vec<String>,
     /// Whether they are unknown, because a record on the question is damaged.
     pub are_unread: bool,
 }

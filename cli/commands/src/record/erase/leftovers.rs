@@ -101,10 +101,11 @@ pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Opti
 
 /// Names the other claims that have the value of an erased one.
 pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
+    let list =
+        |ids: &[String]| String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))));
     let note = |ids: &[String], fate: &str| {
         let count = counted(ids.len() as u64, "other claim");
-        let list = String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))));
-        (!ids.is_empty()).then(|| format!("{fate} {count} with the same value:{list}"))
+        (!ids.is_empty()).then(|| format!("{fate} {count} with the same value:{}", list(ids)))
     };
     let erased = note(
         &related.also_erased,
@@ -116,7 +117,18 @@ pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
          a claim that this one had replaced may count again: query the question once it is repaired"
             .to_owned()
     });
-    erased.into_iter().chain(staying).chain(unread).collect()
+    let revived = Some(&related.may_count_again).filter(|it| !it.is_empty());
+    let revived = revived.map(|ids| {
+        let count = counted(ids.len() as u64, "earlier claim");
+        format!(
+            "NOT ended: {count} of the source may count again; retract any that must not:{}",
+            list(ids)
+        )
+    });
+    [erased, staying, revived, unread]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// Says what else may still name the subjects. `history` lists the files that are known to.
