@@ -39,7 +39,10 @@ fn an_erasure_names_the_earlier_claims_that_count_again() {
     import(&node, "bob,old cy,old", "--period 2019-2021");
     import(&node, "bob,new", "--period 2020");
     import(&node, "cy,new", "--period 2019-2021");
-    for (id, is_revived) in [("ada", true), ("bob", true), ("cy", false)] {
+    import(&node, "di,old", "--period 2019");
+    import(&node, "di,new", "--period 2020");
+    import(&node, "bob,later cy,later di,later", "--period 2023");
+    for (id, is_revived) in [("ada", true), ("bob", true), ("cy", false), ("di", false)] {
         let winner = || {
             let answer = node.json(&format!("query p://{id} phone {IN_2020}"));
             answer["result"]["answers"][0]["winner"]["id"].clone()

@@ -21,7 +21,7 @@ use model::erasure::{
 };
 use model::identities::Identities;
 use model::lens::{ExclusionReason, Rule};
-use model::record::{CellKey, ClaimMarks, Import, TableEdition};
+use model::record::{CellKey, ClaimMarks, Import, TableEdition, Validity};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
 use std::cmp::Reverse;
@@ -100,7 +100,7 @@ impl Erasures {
             let then = then.await.map_err(not_read)?;
             notes.extend(then.iter().flat_map(|it| erasure.ended_claims(it)));
         }
-        let revived = erasure.not_ended_by(&notes).take(NAMED_MAX);
+        let revived = erasure.not_ended_by(&notes).into_iter().take(NAMED_MAX);
         let may_count_again = revived.map(|it| it.id.to_string()).collect();
         for (note, since) in notes {
             self.note_since(note, since).await?;
@@ -320,8 +320,9 @@ impl<'a> ClaimErasure<'a> {
         let own = &self.erased.assertion;
         exclusions(self.answer).filter_map(move |(claim, why)| {
             let its = &claim.assertion;
-            let is_outdated =
-                why == ExclusionReason::Outdated(self.erased.id) && self.always_replaces(claim);
+            let is_outdated = matches!(why, ExclusionReason::Outdated(_))
+                && its.timestamp < own.timestamp
+                && self.always_replaces(claim);
             let is_dropped = why == ExclusionReason::Dropped
                 && is_dated(self.erased)
                 && !is_dated(claim)
@@ -376,27 +377,34 @@ impl<'a> ClaimErasure<'a> {
         (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
     }
 
-    /// The claims that the erased one replaces at some time, and that none of these `notes` ends.
-    fn not_ended_by(&self, notes: &DatedNotes) -> impl Iterator<Item = &'a ClaimView> {
-        let erased = self.erased;
-        let counting = BTreeSet::from_iter(self.answer.candidates().map(|it| it.id));
-        let adds = ClaimMarks::of(erased.assertion.meta.pairs()).is_addition()
-            || mark(erased).is_some_and(|it| it.role == ClaimRole::Adds);
-        let replaces = !adds && counting.contains(&erased.id);
-        let outdated = exclusions(self.answer);
-        let outdated = outdated.filter(|(_, why)| *why == ExclusionReason::Outdated(erased.id));
-        let overlapped = self.older.iter().copied().filter(move |it| {
-            let shared = erased.assertion.validity.overlap(it.assertion.validity);
-            counting.contains(&it.id)
-                && shared.is_some()
-                && !spans(erased, it)
-                && !erased.spares(it.period())
+    /// The claims that only the erased one replaces at some time, and that none of `notes` ends.
+    fn not_ended_by(&self, notes: &DatedNotes) -> Vec<&'a ClaimView> {
+        // Over all periods, the lens finds a claim outdated by any later one.
+        let (outdated, out_of_force): (Vec<_>, Vec<_>) = exclusions(self.answer)
+            .partition(|(_, why)| matches!(why, ExclusionReason::Outdated(_)));
+        let [outdated, mut gone] =
+            [outdated, out_of_force].map(|all| BTreeSet::from_iter(all.iter().map(|it| it.0.id)));
+        if gone.contains(&self.erased.id) {
+            return Vec::new();
+        }
+        gone.extend(self.copies().map(|it| it.id));
+        let stays =
+            |it: &&ClaimView| !gone.contains(&it.id) && !notes.keys().any(|note| ends(*note, it));
+        let staying = Vec::from_iter(
+            self.others()
+                .filter(|it| self.is_of_source(it))
+                .filter(stays),
+        );
+        let mut revived = Vec::from_iter(self.older.iter().copied().filter(stays));
+        revived.retain(|claim| {
+            let Some(time) = time_replaced(self.erased, claim) else {
+                return false;
+            };
+            let mut rivals = staying.iter().filter_map(|it| time_replaced(it, claim));
+            (outdated.contains(&claim.id) || !spans(self.erased, claim))
+                && !rivals.any(|it| covers(it, time))
         });
-        (outdated.map(|(claim, _)| claim).chain(overlapped)).filter(move |claim| {
-            replaces
-                && self.copies().all(|it| it.id != claim.id)
-                && !notes.keys().any(|it| ends(*it, claim))
-        })
+        revived
     }
 
     /// Whether `other` is replaced in every read. An alias can be ignored or removed, a lens can
@@ -449,10 +457,22 @@ fn ends(note: ErasureNote, claim: &ClaimView) -> bool {
         || note == ErasureNote::ended_claim(signer(claim), claim.id)
 }
 
+/// The period in which `claim` replaces `other`, a claim of the same source with one value.
+fn time_replaced(claim: &ClaimView, other: &ClaimView) -> Option<Validity> {
+    let (own, its) = (&claim.assertion, &other.assertion);
+    let adds = ClaimMarks::of(own.meta.pairs()).is_addition()
+        || mark(claim).is_some_and(|it| it.role == ClaimRole::Adds);
+    let replaces = !adds && its.timestamp < own.timestamp && !claim.spares(other.period());
+    own.validity.overlap(its.validity).filter(|_| replaces)
+}
+
 /// Whether `claim` is valid whenever `other` is.
 fn spans(claim: &ClaimView, other: &ClaimView) -> bool {
-    let other = other.assertion.validity;
-    let shared = claim.assertion.validity.overlap(other);
+    covers(claim.assertion.validity, other.assertion.validity)
+}
+
+fn covers(period: Validity, other: Validity) -> bool {
+    let shared = period.overlap(other);
     shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
 }
 

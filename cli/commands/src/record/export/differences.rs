@@ -67,8 +67,6 @@ impl QuestionVerdicts {
             client.get_in_turn("/v1/query", &terms)?.taken()
         };
         let mut verdicts = Self::default();
-        // A claim that is replaced in all of its period has no place in the timeline.
-        verdicts.note_replaced(&read("any", None)?);
         let mut periods = read("each", None)?;
         loop {
             // A timeline does not say why a claim is left out of a period.
@@ -80,9 +78,14 @@ impl QuestionVerdicts {
             }
             match text(&periods, "/meta/cursor") {
                 Some(cursor) => periods = read("each", Some(cursor))?,
-                None => return Ok(verdicts),
+                None => break,
             }
         }
+        // A claim that is replaced in all of its period has no place in the timeline.
+        let mut overall = Self::default();
+        overall.note_replaced(&read("any", None)?);
+        (verdicts.replaced).extend(overall.replaced.difference(&verdicts.counting));
+        Ok(verdicts)
     }
 }
 
