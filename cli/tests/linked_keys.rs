@@ -426,4 +426,7 @@ fn a_linked_key_sees_its_own_claims_under_its_name() {
     node.run("assert p://a price 10 --key laptop --key-dir new");
     let shown = node.prints("query p://a price --key-dir new");
     assert!(shown.contains("100.0 %  laptop"), "{shown}");
+    assert!(shown.contains("the only source, laptop"), "{shown}");
+    let rows = node.prints("query p://a price --csv --key-dir new");
+    assert!(rows.contains(",laptop,"), "{rows}");
 }

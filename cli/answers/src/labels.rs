@@ -3,11 +3,25 @@
 use api_types::answer::{Answer, Claim, ShownPeriod};
 use model::record::Validity;
 use model::timeline::PERIOD_META_KEY;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use terminal::text::harmless;
 
 /// Maximum number of periods that a sentence lists in full.
 const LISTED_MAX: usize = 8;
+
+/// The ids by which a claim's authors are named. One of the `local` keys may sign for an identity
+/// that began on another machine.
+pub(crate) fn shown_authors<'c>(
+    claim: &'c Claim,
+    local: &BTreeMap<String, String>,
+) -> &'c [String] {
+    match (claim.authors.as_slice(), claim.signed_by.as_slice()) {
+        ([author], [key]) if local.contains_key(key) && !local.contains_key(author) => {
+            &claim.signed_by
+        }
+        _ => &claim.authors,
+    }
+}
 
 /// A claim's validity period. Periods sort by their start, and then by their end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

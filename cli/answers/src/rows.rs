@@ -3,7 +3,7 @@
 //! Columns may be added at the end.
 
 use super::decided::{ClaimPlace, placed, value_of};
-use super::labels::{ClaimPeriod, unit};
+use super::labels::{ClaimPeriod, shown_authors, unit};
 use super::tables::{more_claims, tier_place};
 use api_types::answer::{
     Answer, Claim, ClaimObject, Conflict, Decided, Decimal, Meta, NamedSource, QueryAnswer,
@@ -208,7 +208,7 @@ impl<'a> ClaimRows<'a> {
         for claim in claims {
             let (kind, value) = typed(&claim.object);
             let record = claim.reliability.as_ref();
-            let names = claim.authors.iter();
+            let names = shown_authors(claim, &self.names).iter();
             let own_name = |agent| self.agents.get(agent).unwrap_or(agent);
             let names: Vec<_> = names
                 .map(|agent| self.names.get(agent).unwrap_or_else(|| own_name(agent)))

@@ -4,7 +4,7 @@
 //! terminal. In a pipe, their ids and long texts are printed in full.
 
 use super::decided::{ClaimPlace, difference, ruling, track_record};
-use super::labels::{labelled, listed, other_periods, with_stated_names, with_unit};
+use super::labels::{labelled, listed, other_periods, shown_authors, with_stated_names, with_unit};
 use super::survey::counting;
 use super::value_table::more;
 use crate::constraints::RuleRow;
@@ -425,7 +425,8 @@ impl ShowOptions<'_, '_> {
         let Some(author) = winner.authors.first() else {
             return text;
         };
-        let is_named = self.names.contains_key(author) || self.agents.contains_key(author);
+        let shown = shown_authors(winner, &self.names).first().unwrap_or(author);
+        let is_named = self.names.contains_key(shown) || self.agents.contains_key(shown);
         let is_quoted = |before: &str| before.matches('“').count() > before.matches('”').count();
         let keys = winner
             .signed_by
@@ -439,7 +440,7 @@ impl ShowOptions<'_, '_> {
         });
         if let Some(words) = found {
             let name = match is_named {
-                true => self.agent(author),
+                true => self.agent(shown),
                 false => short(author),
             };
             text.replace_range(words, &name);
@@ -518,15 +519,7 @@ impl ShowOptions<'_, '_> {
                 return harmless(&source.title);
             }
         }
-        // A key on this machine may sign for an identity that began elsewhere.
-        let authors = match (claim.authors.as_slice(), claim.signed_by.as_slice()) {
-            ([author], [key])
-                if self.names.contains_key(key) && !self.names.contains_key(author) =>
-            {
-                &claim.signed_by
-            }
-            _ => &claim.authors,
-        };
+        let authors = shown_authors(claim, &self.names);
         let names: Vec<_> = authors.iter().map(|id| self.agent(id)).collect();
         let names = names.join(", ");
         let Some(source) = source.filter(|_| claim.cites) else {
