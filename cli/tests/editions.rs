@@ -397,6 +397,11 @@ fn a_key_that_cannot_read_repeats_and_undoes_imports_without_harm_to_later_editi
         "--access-key w.key --date 2001-01-01",
     );
     assert_eq!(people("Dell"), 7);
+
+    office.run("record erase --subject t://Dell --yes --access-key root.key");
+    let flags = "--access-key w.key --date 2001-01-01 --allow-erased";
+    import(&office, "Town,People\nDell,7\n", flags);
+    assert_eq!(people("Dell"), 7);
 }
 
 #[test]

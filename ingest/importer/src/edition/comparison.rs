@@ -360,7 +360,9 @@ impl ComparedFile {
                 let head = share
                     .head(&self.table)
                     .filter(|it| source.extent.is_that_of(it));
-                head.is_some_and(|it| share.latest_import.as_ref() == Some(&it.import))
+                // The latest import may have left out what is allowed now.
+                self.options.allow_erased.is_none()
+                    && head.is_some_and(|it| share.latest_import.as_ref() == Some(&it.import))
             })
         });
         let repeated = BTreeSet::from_iter(repeated.map(|(identity, _)| *identity));
