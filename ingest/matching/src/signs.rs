@@ -3,6 +3,9 @@
 /// The most letters that a grade like `BBB+` has.
 const GRADE_LETTERS_MAX: usize = 3;
 
+/// The most digits that a house number like `4-1` has.
+const SHORT_NUMBER_DIGITS_MAX: usize = 3;
+
 /// The telling signs of a text or a unit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ValueSigns {
@@ -29,9 +32,16 @@ impl ValueSigns {
                 let number = after.trim_start_matches([' ', '=']);
                 before.is_empty() && number.starts_with(char::is_numeric) && !text.contains('@')
             };
+            // Longer numbers, such as those of phones, are grouped in many ways.
+            let is_in_number = || {
+                (before.is_empty() || before.ends_with(char::is_numeric))
+                    && after.starts_with(char::is_numeric)
+                    && text.matches(char::is_numeric).count() <= SHORT_NUMBER_DIGITS_MAX
+                    && text.contains(char::is_alphabetic)
+            };
             match written {
                 '+' | '#' => ends_grade().then_some(written),
-                '-' | '−' | '–' => ends_grade().then_some('-'),
+                '-' | '−' | '–' => (ends_grade() || is_in_number()).then_some('-'),
                 '<' | '≤' => is_bound().then_some('<'),
                 '>' | '≥' => is_bound().then_some('>'),
                 _ => None,
@@ -63,6 +73,9 @@ fn grades_bounds_and_currencies_tell_values_apart_and_punctuation_does_not() {
         ("$5", "€5", true),
         ("$10k-$20k", "10k - 20k", false),
         ("AA+ (stable)", "AA- (stable)", true),
+        ("4-1 Park Row", "41 Park Row", true),
+        ("-3 pts", "+3 pts", true),
+        ("Tel 555-0100", "Tel 5550100", false),
         ("AA-", "AA−", false),
         ("<=3", "≤3", false),
         ("PO# 1014", "PO 1014", false),
