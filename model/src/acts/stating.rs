@@ -339,7 +339,12 @@ fn replace(
             draft.effect.kept = view.listed(&present);
         }
     }
-    draft.effect.is_void = !is_inactive && !stated.is_subset(&after);
+    // An addition that cancels the end of a value counts through the value's earlier claim.
+    let cancels_end = || {
+        let index = ValueIndex::of(view, &view.those(&after, |it| it.end.is_some()));
+        act.kind == ActKind::Add && act.values.iter().any(|it| !index.same(it).is_empty())
+    };
+    draft.effect.is_void = !is_inactive && !stated.is_subset(&after) && !cancels_end();
     draft.effect.is_new_question = act.kind == ActKind::Decide && view.question.claims.is_empty();
     match act.kind == ActKind::Decide && draft.effect.is_void {
         true => Err(ActRefusal::WithoutEffect),

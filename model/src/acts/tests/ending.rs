@@ -115,6 +115,14 @@ fn a_later_value_says_that_it_ends_one_that_stays_beside_a_dated_addition() {
 }
 
 #[test]
+fn adding_a_value_that_will_end_counts() {
+    let mut scene = ActScene::marked("say a; end a @65");
+    assert_eq!(scene.said(1, 70), "");
+    assert!(!scene.run(act("add a")).unwrap().is_void);
+    assert_eq!(scene.said(1, 70), "a");
+}
+
+#[test]
 fn a_value_counts_as_ended_although_a_later_period_has_it() {
     let draft = ActScene::marked("say a @45-99; say a").draft(&act("end @30"));
     assert_eq!(draft.unwrap().effect.ended.count, 1);
