@@ -4,6 +4,7 @@ use crate::erased_editions::{
     IMPORT, copy_of, erase_phone, import, source_of_phone, table, table_with,
 };
 use crate::support::folder::NodeFolder;
+use serde_json::Value;
 
 const IN_2020: &str = "--valid-at 2020-06-01";
 
@@ -53,6 +54,42 @@ fn an_erasure_names_the_earlier_claims_that_count_again() {
         ));
         assert_eq!(done["may_count_again"][0], winner(), "{id}: {done}");
         assert_eq!(winner().is_string(), is_revived, "{id}");
+    }
+}
+
+/// Erases the one claim on the phone of `p://ada` that has `value`, and returns the reply.
+fn erase_value(node: &NodeFolder, value: &str) -> Value {
+    let reply = node.json("query p://ada phone --lens none --valid-at any");
+    let listed = |name: &str| reply["result"]["answers"][0][name].as_array().unwrap();
+    let excluded = listed("excluded").iter().map(|it| &it["claim"]);
+    let mut claims = listed("candidates").iter().chain(excluded);
+    let claim = claims.find(|it| it["object"]["value"] == value).unwrap();
+    let id = claim["id"].as_str().unwrap();
+    node.json(&format!("record erase {id} --yes"))
+}
+
+#[test]
+fn erasing_a_value_that_counts_nowhere_ends_no_other() {
+    let node = NodeFolder::start();
+    import(&node, "ada,first", "--period 2020");
+    import(&node, "ada,undated", "");
+    import(&node, "ada,last", "--period 2021");
+    erase_value(&node, "undated");
+    assert!(table_with(&node, IN_2020).contains("first"));
+}
+
+#[test]
+fn a_value_that_an_ended_one_had_hidden_stays_hidden_or_is_named() {
+    for (list, expected, named) in [("wrong kept", "kept", 0), ("wrong", "first", 1)] {
+        let node = NodeFolder::start();
+        node.add_curator();
+        node.run("assert p://ada phone first --valid-to 2021-01-01");
+        node.run("assert p://ada phone second --valid-from 2020-01-01");
+        node.run(&format!("record value correct p://ada phone {list}"));
+        let done = erase_value(&node, "wrong");
+        assert!(table_with(&node, IN_2020).contains(expected), "{list}");
+        let listed = done["may_count_again"].as_array().map_or(0, Vec::len);
+        assert_eq!(listed, named, "{done}");
     }
 }
 

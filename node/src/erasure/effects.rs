@@ -218,6 +218,9 @@ struct ClaimErasure<'a> {
     erased: &'a ClaimView,
     /// The active claims that its source had made before it, the newest first.
     older: Vec<&'a ClaimView>,
+    /// The claims that count in no period. Over all periods, the lens finds a claim outdated by any
+    /// later one, so that reason alone does not show it.
+    out_of_force: BTreeSet<RecordId>,
 }
 
 impl<'a> ClaimErasure<'a> {
@@ -230,10 +233,14 @@ impl<'a> ClaimErasure<'a> {
         };
         let mut older = Vec::from_iter(answer.claims.iter().filter(is_older));
         older.sort_by_key(|it| Reverse(it.assertion.timestamp));
+        let out_of_force = exclusions(answer)
+            .filter(|(_, why)| !matches!(why, ExclusionReason::Outdated(_)))
+            .map(|(it, _)| it.id);
         Some(Self {
             answer,
             erased,
             older,
+            out_of_force: out_of_force.collect(),
         })
     }
 
@@ -318,9 +325,11 @@ impl<'a> ClaimErasure<'a> {
     fn replaced_in_other_periods(&self) -> impl Iterator<Item = &'a ClaimView> {
         let is_dated = |it: &ClaimView| it.assertion.validity.is_bounded();
         let own = &self.erased.assertion;
+        let is_in_force = (self.copies().chain([self.erased])).any(|it| self.is_in_force(it));
         exclusions(self.answer).filter_map(move |(claim, why)| {
             let its = &claim.assertion;
             let is_outdated = matches!(why, ExclusionReason::Outdated(_))
+                && is_in_force
                 && its.timestamp < own.timestamp
                 && self.always_replaces(claim);
             let is_dropped = why == ExclusionReason::Dropped
@@ -377,34 +386,48 @@ impl<'a> ClaimErasure<'a> {
         (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
     }
 
-    /// The claims that only the erased one replaces at some time, and that none of `notes` ends.
+    /// The claims that only the erased one and those that `notes` end replace at some time.
     fn not_ended_by(&self, notes: &DatedNotes) -> Vec<&'a ClaimView> {
-        // Over all periods, the lens finds a claim outdated by any later one.
-        let (outdated, out_of_force): (Vec<_>, Vec<_>) = exclusions(self.answer)
-            .partition(|(_, why)| matches!(why, ExclusionReason::Outdated(_)));
-        let [outdated, mut gone] =
-            [outdated, out_of_force].map(|all| BTreeSet::from_iter(all.iter().map(|it| it.0.id)));
-        if gone.contains(&self.erased.id) {
+        if !self.is_in_force(self.erased) {
             return Vec::new();
         }
-        gone.extend(self.copies().map(|it| it.id));
-        let stays =
-            |it: &&ClaimView| !gone.contains(&it.id) && !notes.keys().any(|note| ends(*note, it));
-        let staying = Vec::from_iter(
-            self.others()
-                .filter(|it| self.is_of_source(it))
-                .filter(stays),
-        );
-        let mut revived = Vec::from_iter(self.older.iter().copied().filter(stays));
-        revived.retain(|claim| {
-            let Some(time) = time_replaced(self.erased, claim) else {
-                return false;
-            };
+        let excluded = BTreeSet::from_iter(exclusions(self.answer).map(|(it, _)| it.id));
+        let copies = BTreeSet::from_iter(self.copies().map(|it| it.id));
+        let (mut ending, staying): (Vec<_>, Vec<_>) = (self.others())
+            .filter(|it| self.is_of_source(it) && self.is_in_force(it) && !copies.contains(&it.id))
+            .partition(|it| notes.keys().any(|note| ends(*note, it)));
+        ending.push(self.erased);
+        let is_uncovered = |claim: &ClaimView, ended: &ClaimView| {
             let mut rivals = staying.iter().filter_map(|it| time_replaced(it, claim));
-            (outdated.contains(&claim.id) || !spans(self.erased, claim))
-                && !rivals.any(|it| covers(it, time))
+            time_replaced(ended, claim).is_some_and(|time| {
+                (excluded.contains(&claim.id) || !spans(ended, claim))
+                    && !rivals.any(|it| covers(it, time))
+            })
+        };
+        let mut revived = staying.clone();
+        revived.retain(|claim| {
+            claim.assertion.lifecycle.is_active() && ending.iter().any(|it| is_uncovered(claim, it))
         });
+        revived.sort_by_key(|it| Reverse(it.assertion.timestamp));
         revived
+    }
+
+    fn is_in_force(&self, claim: &ClaimView) -> bool {
+        !self.out_of_force.contains(&claim.id)
+    }
+
+    /// Whether the rest of the erased item's list replaces `other`, which must stay in order to
+    /// hide a part of a claim that the list spares.
+    fn is_left_to_list(&self, other: &ClaimView) -> bool {
+        let is_item = |it: &ClaimView| {
+            it.assertion.timestamp == self.erased.assertion.timestamp
+                && self.is_of_source(it)
+                && self.is_in_force(it)
+        };
+        let is_hidden =
+            |it: &&ClaimView| self.erased.spares(it.period()) && time_replaced(other, it).is_some();
+        (self.others()).any(|it| is_item(it) && time_replaced(it, other).is_some())
+            && self.older.iter().any(is_hidden)
     }
 
     /// Whether `other` is replaced in every read. An alias can be ignored or removed, a lens can
@@ -420,6 +443,7 @@ impl<'a> ClaimErasure<'a> {
             && spans(self.erased, other)
             && !other.is_end()
             && (replaces(self.erased) || between.any(replaces))
+            && !self.is_left_to_list(other)
     }
 }
 
