@@ -192,6 +192,26 @@ fn a_difference_where_all_other_matches_agree_is_doubtful() {
 }
 
 #[test]
+fn a_room_joins_the_one_with_its_number_however_that_is_spaced() {
+    for dash in ["-", " - "] {
+        let node = with_files();
+        let room = |it: usize, dash| format!("Room {}{dash}{}", it % 5 + 1, it + 1);
+        write(&node, "a.csv", "thing,rent", 24, |it| {
+            format!("{},{}", room(it, "-"), 1000 + it)
+        });
+        write(&node, "b.csv", "thing,visits", 24, |it| {
+            format!("{},{}", room(it, dash), 500_000 + it)
+        });
+        node.run("merge a.csv b.csv");
+        let table = read(&node, "merged.csv");
+        for it in 0..24 {
+            let joined = format!("{},{}", 1000 + it, 500_000 + it);
+            assert!(table.contains(&joined), "{joined} in {table}");
+        }
+    }
+}
+
+#[test]
 fn a_confirmed_join_lasts_and_a_join_that_ends_is_reported() {
     let node = with_files();
     write(&node, "a.csv", "id,name,street,town", 30, |it| {

@@ -116,6 +116,10 @@ impl<'t> WordCredits<'t> {
             }
             for start in 0..others.len().saturating_sub(1) {
                 let run = &others[start..];
+                // `Room 1-16` has its 1 already, so its 16 is not the 1 and 6 of `Room 1-6`.
+                if word.has_digit && run[0].has_digit && self.credits[1 - side][start] == 1.0 {
+                    continue;
+                }
                 let joined = joined_length(vocabulary, word, run).map(|it| (it, 1.0));
                 let acronym = || Some((acronym_length(vocabulary, word, run)?, ACRONYM_CREDIT));
                 let (length, credit) = joined.or_else(acronym).unwrap_or_default();

@@ -9,7 +9,7 @@ const SHORT_NUMBER_DIGITS_MAX: usize = 3;
 /// The telling signs of a text or a unit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ValueSigns {
-    /// A hash of the signs in `AA+`, `AA-`, `C++`, `C#` and `<5`; 0 if there are none.
+    /// A hash of the signs in `AA+`, `AA-`, `C++`, `C#`, `<5` and `No. 4-1`; 0 if there are none.
     grade: u16,
     /// The first sign of a currency, or 0.
     currency: u16,
@@ -18,11 +18,14 @@ pub(crate) struct ValueSigns {
 impl ValueSigns {
     pub(crate) fn of(text: &str) -> Self {
         let text = text.trim();
+        // Longer numbers, such as those of phones, are grouped in many ways.
+        let is_short = text.matches(char::is_numeric).count() <= SHORT_NUMBER_DIGITS_MAX
+            && text.contains(char::is_alphabetic);
         let signs = text.char_indices().filter_map(|(at, written)| {
             let (before, after) = (&text[..at], &text[at + written.len_utf8()..]);
             // A grade is a short word that ends the text, or has a remark after it.
             let ends_grade = || {
-                let letters = before.trim_end_matches(written).chars().rev();
+                let letters = before.trim_end_matches([written, ' ']).chars().rev();
                 let length = letters.take_while(|it| it.is_alphabetic()).count();
                 let rest = after.trim_start_matches(written);
                 (1..=GRADE_LETTERS_MAX).contains(&length)
@@ -32,16 +35,15 @@ impl ValueSigns {
                 let number = after.trim_start_matches([' ', '=']);
                 before.is_empty() && number.starts_with(char::is_numeric) && !text.contains('@')
             };
-            // Longer numbers, such as those of phones, are grouped in many ways.
-            let is_in_number = || {
-                (before.is_empty() || before.ends_with(char::is_numeric))
-                    && after.starts_with(char::is_numeric)
-                    && text.matches(char::is_numeric).count() <= SHORT_NUMBER_DIGITS_MAX
-                    && text.contains(char::is_alphabetic)
+            let is_minus = || is_short && before.is_empty() && after.starts_with(char::is_numeric);
+            let begins_second_number = || {
+                let previous = before.trim_end_matches(|it: char| !it.is_alphanumeric());
+                is_short && previous.len() < before.len() && previous.ends_with(char::is_numeric)
             };
             match written {
                 '+' | '#' => ends_grade().then_some(written),
-                '-' | '−' | '–' => (ends_grade() || is_in_number()).then_some('-'),
+                '-' | '−' | '–' => (ends_grade() || is_minus()).then_some('-'),
+                '0'..='9' => begins_second_number().then_some(' '),
                 '<' | '≤' => is_bound().then_some('<'),
                 '>' | '≥' => is_bound().then_some('>'),
                 _ => None,
@@ -74,6 +76,9 @@ fn grades_bounds_and_currencies_tell_values_apart_and_punctuation_does_not() {
         ("$10k-$20k", "10k - 20k", false),
         ("AA+ (stable)", "AA- (stable)", true),
         ("4-1 Park Row", "41 Park Row", true),
+        ("4-1 Park Row", "4/1 Park Row", false),
+        ("3-4 days", "3 - 4 days", false),
+        ("AA-", "AA -", false),
         ("-3 pts", "+3 pts", true),
         ("Tel 555-0100", "Tel 5550100", false),
         ("AA-", "AA−", false),
