@@ -140,8 +140,8 @@ impl ExportPart {
         }
         if let claims @ 1.. = count_revived(client, &selection, &replaced)? {
             warn(&format!(
-                "the export has {} that left-out claims may have replaced, and that count again in \
-                 a copy; an export by --prefix has all claims on its subjects",
+                "the export has {} that left-out claims may have replaced, and that may count \
+                 again in a copy; an export by --prefix has all claims on its subjects",
                 counted(claims, "claim")
             ));
         }
@@ -154,8 +154,8 @@ impl ExportPart {
         }
         if selection.may_lack_confirmed() {
             warn(
-                "the export lacks any claims of earlier editions that this source has only \
-                 confirmed; an export by --agent or --prefix has those too",
+                "if this source has only confirmed claims of earlier editions, the export lacks \
+                 them; an export by --agent or --prefix has those too",
             );
         }
         if let joined @ 1.. = selection.joined_subjects() {
