@@ -70,12 +70,38 @@ fn erase_value(node: &NodeFolder, value: &str) -> Value {
 
 #[test]
 fn erasing_a_value_that_counts_nowhere_ends_no_other() {
+    for is_imported in [true, false] {
+        let node = NodeFolder::start();
+        import(&node, "ada,first", "--period 2020");
+        match is_imported {
+            true => import(&node, "ada,undated", ""),
+            false => node.run("record value correct p://ada phone undated --period all --key Shop"),
+        };
+        import(&node, "ada,last", "--period 2021");
+        erase_value(&node, "undated");
+        assert!(table_with(&node, IN_2020).contains("first"));
+    }
+}
+
+#[test]
+fn an_erasure_ends_no_value_that_counts_in_one_of_many_periods() {
     let node = NodeFolder::start();
-    import(&node, "ada,first", "--period 2020");
-    import(&node, "ada,undated", "");
-    import(&node, "ada,last", "--period 2021");
-    erase_value(&node, "undated");
-    assert!(table_with(&node, IN_2020).contains("first"));
+    node.add_curator();
+    for act in [
+        "correct p://ada phone first",
+        "add p://ada phone second --period 2020",
+        "correct p://ada phone wrong",
+    ] {
+        node.run(&format!("record value {act} --key cat"));
+    }
+    // The rival's periods fill more than one page of the timeline.
+    let rows = String::from_iter((1300..1900).map(|year| format!("ada,{year},v{year}\n")));
+    node.write("staff.csv", &format!("id,year,phone\n{rows}"));
+    node.run(&format!("{IMPORT} --period {{year}}"));
+    let before = table_with(&node, IN_2020);
+    assert!(before.contains("first"), "{before}");
+    erase_phone(&node, "ada");
+    assert_eq!(table_with(&node, IN_2020), before);
 }
 
 #[test]

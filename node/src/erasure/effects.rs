@@ -3,6 +3,7 @@
 //! Without this, the claims that it had replaced, pruned or undone would count again.
 
 use crate::erasure::Erasures;
+use crate::erasure::claim::{ClaimErasure, signer};
 use crate::erasure::notes::{is_imported, name_of};
 use crate::erasure::records::not_ready;
 use crate::read::gather::lookup::find_record;
@@ -13,19 +14,15 @@ use api::database::{
     ValidAt,
 };
 use api_types::admin::RelatedClaims;
-use model::editions::{
-    ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
-};
-use model::erasure::{
-    ClaimPlace, ErasureNote, KeyStart, claim_note, name_note, named_value_note, value_note,
-};
+use model::editions::{EditionId, erased_claim_note};
+use model::erasure::{ErasureNote, claim_note, name_note, named_value_note, value_note};
 use model::identities::Identities;
-use model::lens::{ExclusionReason, Rule};
-use model::record::{CellKey, ClaimMarks, Import, TableEdition, Validity};
+use model::lens::Rule;
+use model::record::{Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
@@ -33,12 +30,8 @@ use storage::store::StoreReader;
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
 
-/// Up to this many replaced claims get a note each. One note for all would also end a claim that is
-/// made later with an early date.
-const SINGLE_NOTES_MAX: usize = 8;
-
-/// Notes, each with the stamp of the record whose effect it keeps.
-type DatedNotes = BTreeMap<ErasureNote, Stamp>;
+/// The periods of a question that are read at once.
+const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(500).unwrap();
 
 impl Erasures {
     /// Notes what must outlast the record `id`, and erases the copies that imports have made of it.
@@ -79,7 +72,11 @@ impl Erasures {
         id: RecordId,
         claim: &Assertion,
     ) -> Result<RelatedClaims, EraseError> {
-        let answer = match self.claims_beside(claim, None).await {
+        let read = async {
+            let answer = self.claims_beside(claim, None).await?;
+            Ok((answer, self.counting_beside(claim).await?))
+        };
+        let (answer, counting) = match Box::pin(read).await {
             // An erasure must not wait for another record, which may be lost for good.
             Err(error @ ReadError::Damaged { .. }) => {
                 tracing::warn!(%id, %error, "the claims beside an erased one cannot be read");
@@ -88,9 +85,10 @@ impl Erasures {
                     ..RelatedClaims::default()
                 });
             }
-            answer => answer.map_err(not_read)?,
+            read => read.map_err(not_read)?,
         };
-        let Some(erasure) = answer.as_deref().and_then(|it| ClaimErasure::of(it, id)) else {
+        let erasure = answer.as_deref();
+        let Some(erasure) = erasure.and_then(|it| ClaimErasure::of(it, id, counting)) else {
             return Ok(RelatedClaims::default());
         };
         let mut notes = erasure.notes();
@@ -148,22 +146,34 @@ impl Erasures {
         claim: &Assertion,
         as_of: Option<Stamp>,
     ) -> Result<Option<Arc<ResolvedQuestion>>, ReadError> {
-        let question = Question {
-            subject: claim.subject.clone(),
-            predicate: claim.predicate.clone(),
-        };
-        let mut plan = QueryPlan {
-            valid_at: ValidAt::Any,
-            reads_past: true,
+        let plan = QueryPlan {
             as_of,
-            ..QueryPlan::about(question, Rule::None.into())
+            ..plan_beside(claim, ValidAt::Any)
         };
-        plan.selection.follow_aliases = true;
         let view = ReadView::at_present(&self.gatherer).await?;
         let mut page = view.query(&plan).await?;
         match page.damaged.pop() {
             Some(damaged) => Err(ContextError::Damaged(damaged.position).into()),
             None => Ok(page.answers.pop()),
+        }
+    }
+
+    /// Reads the ids of the claims on the question of `claim` that count in any period.
+    async fn counting_beside(&self, claim: &Assertion) -> Result<BTreeSet<RecordId>, ReadError> {
+        let mut plan = QueryPlan {
+            limit: PAGE_PERIODS,
+            ..plan_beside(claim, ValidAt::Each)
+        };
+        let view = ReadView::at_present(&self.gatherer).await?;
+        let mut counting = BTreeSet::new();
+        loop {
+            let page = view.query(&plan).await?;
+            let candidates = page.answers.iter().flat_map(|it| it.candidates());
+            counting.extend(candidates.map(|it| it.id));
+            plan.first_period = page.next_period;
+            if plan.first_period.is_none() {
+                return Ok(counting);
+            }
         }
     }
 
@@ -212,239 +222,18 @@ impl Erasures {
     }
 }
 
-/// A claim that is about to be erased, among the others on its question.
-struct ClaimErasure<'a> {
-    answer: &'a ResolvedQuestion,
-    erased: &'a ClaimView,
-    /// The active claims that its source had made before it, the newest first.
-    older: Vec<&'a ClaimView>,
-    /// The claims that count in no period. Over all periods, the lens finds a claim outdated by any
-    /// later one, so that reason alone does not show it.
-    out_of_force: BTreeSet<RecordId>,
-}
-
-impl<'a> ClaimErasure<'a> {
-    fn of(answer: &'a ResolvedQuestion, id: RecordId) -> Option<Self> {
-        let erased = answer.claims.iter().find(|it| it.id == id)?;
-        let is_older = |ClaimView { assertion, .. }: &&ClaimView| {
-            assertion.authors == erased.assertion.authors
-                && assertion.lifecycle.is_active()
-                && assertion.timestamp < erased.assertion.timestamp
-        };
-        let mut older = Vec::from_iter(answer.claims.iter().filter(is_older));
-        older.sort_by_key(|it| Reverse(it.assertion.timestamp));
-        let out_of_force = exclusions(answer)
-            .filter(|(_, why)| !matches!(why, ExclusionReason::Outdated(_)))
-            .map(|(it, _)| it.id);
-        Some(Self {
-            answer,
-            erased,
-            older,
-            out_of_force: out_of_force.collect(),
-        })
-    }
-
-    fn others(&self) -> impl Iterator<Item = &'a ClaimView> + Clone {
-        (self.answer.claims.iter()).filter(|it| it.id != self.erased.id)
-    }
-
-    fn is_of_source(&self, claim: &ClaimView) -> bool {
-        claim.assertion.authors == self.erased.assertion.authors
-    }
-
-    fn same_value(&self) -> impl Iterator<Item = &'a ClaimView> {
-        (self.others()).filter(|it| it.assertion.object == self.erased.assertion.object)
-    }
-
-    /// The claims with which other imports of the same source have put the value into the cell, and
-    /// those with which the source has ended the value.
-    fn copies(&self) -> impl Iterator<Item = &'a ClaimView> {
-        self.same_value().filter(|it| self.is_copy(it))
-    }
-
-    /// Whether a claim with the same value is one of the [`Self::copies`].
-    fn is_copy(&self, claim: &ClaimView) -> bool {
-        self.is_imported_copy(claim) || self.is_spent_end(claim)
-    }
-
-    /// Whether a claim with the same value ends it, and will have no claim left to end.
-    fn is_spent_end(&self, claim: &ClaimView) -> bool {
-        let is_active = |it: &ClaimView| it.assertion.lifecycle.is_active();
-        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_imported_copy(it);
-        claim.is_end()
-            && is_active(self.erased)
-            && self.is_of_source(claim)
-            && !self.same_value().any(stays)
-    }
-
-    fn is_imported_copy(&self, claim: &ClaimView) -> bool {
-        mark(claim).and(mark(self.erased)).is_some()
-            && self.is_of_source(claim)
-            && cell_key(claim) == cell_key(self.erased)
-    }
-
-    /// Whether the erased claim names no edition, and counts unless it has been replaced.
-    fn is_upheld_by_hand(&self) -> bool {
-        let is_replaced =
-            |it| matches!(it, ExclusionReason::Outdated(_) | ExclusionReason::Dropped);
-        mark(self.erased).is_none()
-            && exclusions(self.answer).all(|(it, why)| it.id != self.erased.id || is_replaced(why))
-    }
-
-    /// The notes that keep the claims ended which the erased claim or its copies have replaced.
-    fn notes(&self) -> DatedNotes {
-        if mark(self.erased).is_none() {
-            return self.ended_claims(self.answer);
-        }
-        let mut staying = self.others().filter(|it| self.is_of_source(it));
-        let is_erased = |it: &ClaimView| self.copies().any(|copy| copy.id == it.id);
-        if staying.all(is_erased) {
-            return DatedNotes::new();
-        }
-        let mut notes = DatedNotes::new();
-        for claim in self.copies().chain([self.erased]) {
-            let Some(own) = mark(claim).filter(|it| it.role == ClaimRole::Replaces) else {
-                continue;
-            };
-            let earlier = (self.replaced_in_other_periods())
-                .filter(|it| mark(it).map(|it| it.edition) < Some(own.edition));
-            notes.extend(earlier.chain([claim]).map(|ended| {
-                let note = ErasureNote::ReplacedCell {
-                    signer: KeyStart::of(signer(claim)),
-                    edition: own.edition,
-                    cell: cell_key(ended),
-                };
-                (note, claim.received_at)
-            }));
-        }
-        notes
-    }
-
-    /// The source's claims for other periods that an imported claim replaces at all their times, or
-    /// ends because they have no period.
-    fn replaced_in_other_periods(&self) -> impl Iterator<Item = &'a ClaimView> {
-        let is_dated = |it: &ClaimView| it.assertion.validity.is_bounded();
-        let own = &self.erased.assertion;
-        let is_in_force = (self.copies().chain([self.erased])).any(|it| self.is_in_force(it));
-        exclusions(self.answer).filter_map(move |(claim, why)| {
-            let its = &claim.assertion;
-            let is_outdated = matches!(why, ExclusionReason::Outdated(_))
-                && is_in_force
-                && its.timestamp < own.timestamp
-                && self.always_replaces(claim);
-            let is_dropped = why == ExclusionReason::Dropped
-                && is_dated(self.erased)
-                && !is_dated(claim)
-                && (&own.subject, &own.predicate) == (&its.subject, &its.predicate);
-            (self.is_of_source(claim) && (is_outdated || is_dropped)).then_some(claim)
-        })
-    }
-
-    /// Notes the claims that `answer` has as superseded by the erased one, or as outdated by it in
-    /// every view, unless they count at present.
-    fn ended_claims(&self, answer: &ResolvedQuestion) -> DatedNotes {
-        let id = self.erased.id;
-        let mut single = Vec::new();
-        let mut outdated = BTreeMap::<_, Vec<_>>::new();
-        for (claim, why) in exclusions(answer) {
-            if why == ExclusionReason::Superseded(id) {
-                single.push(claim);
-            } else if why == ExclusionReason::Outdated(id) && self.always_replaces(claim) {
-                outdated.entry(place(claim)).or_default().push(claim);
-            }
-        }
-        let mut notes = Vec::new();
-        for (ended, claims) in outdated {
-            let until = claims.iter().map(|it| order(it)).max().unwrap_or(0);
-            let is_covered =
-                |it: &ClaimView| self.is_of_source(it) && place(it) == ended && order(it) <= until;
-            // Among many values, a claim replaces only its own, and the earlier others must stay.
-            let counting = self.answer.candidates().chain(answer.candidates());
-            let covered = self.others().filter(|it| is_covered(it));
-            let apart = covered.clone().filter(|it| !self.always_replaces(it));
-            let is_too_wide = counting
-                .filter(|it| it.id != id)
-                .chain(apart)
-                .any(is_covered);
-            let are_all = covered.count() == claims.len();
-            if is_too_wide || (are_all && claims.len() <= SINGLE_NOTES_MAX) {
-                single.extend(claims);
-            } else {
-                notes.push(ErasureNote::EndedClaims {
-                    signer: KeyStart::of(signer(self.erased)),
-                    place: ended,
-                    until,
-                });
-            }
-        }
-        single.retain(|ended| self.answer.candidates().all(|it| it.id != ended.id));
-        notes.extend(
-            single
-                .iter()
-                .map(|it| ErasureNote::ended_claim(signer(it), it.id)),
-        );
-        (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
-    }
-
-    /// The claims that only the erased one and those that `notes` end replace at some time.
-    fn not_ended_by(&self, notes: &DatedNotes) -> Vec<&'a ClaimView> {
-        if !self.is_in_force(self.erased) {
-            return Vec::new();
-        }
-        let excluded = BTreeSet::from_iter(exclusions(self.answer).map(|(it, _)| it.id));
-        let copies = BTreeSet::from_iter(self.copies().map(|it| it.id));
-        let (mut ending, staying): (Vec<_>, Vec<_>) = (self.others())
-            .filter(|it| self.is_of_source(it) && self.is_in_force(it) && !copies.contains(&it.id))
-            .partition(|it| notes.keys().any(|note| ends(*note, it)));
-        ending.push(self.erased);
-        let is_uncovered = |claim: &ClaimView, ended: &ClaimView| {
-            let mut rivals = staying.iter().filter_map(|it| time_replaced(it, claim));
-            time_replaced(ended, claim).is_some_and(|time| {
-                (excluded.contains(&claim.id) || !spans(ended, claim))
-                    && !rivals.any(|it| covers(it, time))
-            })
-        };
-        let mut revived = staying.clone();
-        revived.retain(|claim| {
-            claim.assertion.lifecycle.is_active() && ending.iter().any(|it| is_uncovered(claim, it))
-        });
-        revived.sort_by_key(|it| Reverse(it.assertion.timestamp));
-        revived
-    }
-
-    fn is_in_force(&self, claim: &ClaimView) -> bool {
-        !self.out_of_force.contains(&claim.id)
-    }
-
-    /// Whether the rest of the erased item's list replaces `other`, which must stay in order to
-    /// hide a part of a claim that the list spares.
-    fn is_left_to_list(&self, other: &ClaimView) -> bool {
-        let is_item = |it: &ClaimView| {
-            it.assertion.timestamp == self.erased.assertion.timestamp
-                && self.is_of_source(it)
-                && self.is_in_force(it)
-        };
-        let is_hidden =
-            |it: &&ClaimView| self.erased.spares(it.period()) && time_replaced(other, it).is_some();
-        (self.others()).any(|it| is_item(it) && time_replaced(it, other).is_some())
-            && self.older.iter().any(is_hidden)
-    }
-
-    /// Whether `other` is replaced in every read. An alias can be ignored or removed, a lens can
-    /// leave out an epoch, and an undated claim may spare other periods.
-    fn always_replaces(&self, other: &ClaimView) -> bool {
-        let (own, its) = (&self.erased.assertion, &other.assertion);
-        let replaces = |it: &ClaimView| spans(it, other) && !it.spares(other.period());
-        // The erased claim also ends the older ones that had replaced `other`.
-        let older = self.older.iter().copied();
-        let mut between = older.take_while(|it| its.timestamp < it.assertion.timestamp);
-        (&own.subject, &own.predicate) == (&its.subject, &its.predicate)
-            && (own.epoch.is_none() || own.epoch == its.epoch)
-            && spans(self.erased, other)
-            && !other.is_end()
-            && (replaces(self.erased) || between.any(replaces))
-            && !self.is_left_to_list(other)
-    }
+fn plan_beside(claim: &Assertion, valid_at: ValidAt) -> QueryPlan {
+    let question = Question {
+        subject: claim.subject.clone(),
+        predicate: claim.predicate.clone(),
+    };
+    let mut plan = QueryPlan {
+        valid_at,
+        reads_past: true,
+        ..QueryPlan::about(question, Rule::None.into())
+    };
+    plan.selection.follow_aliases = true;
+    plan
 }
 
 /// The notes that say who has signed the source or epoch `id`, as far as that decides whether it
@@ -469,64 +258,6 @@ fn notes_on_evidence(
         }
     }
     Ok(notes)
-}
-
-/// Whether a note on the source of `claim` ends it.
-fn ends(note: ErasureNote, claim: &ClaimView) -> bool {
-    if let ErasureNote::ReplacedCell { edition, cell, .. } = note {
-        return cell == cell_key(claim) && mark(claim).is_none_or(|it| it.edition < edition);
-    }
-    matches!(note, ErasureNote::EndedClaims { place: ended, until, .. }
-        if ended == place(claim) && order(claim) <= until)
-        || note == ErasureNote::ended_claim(signer(claim), claim.id)
-}
-
-/// The period in which `claim` replaces `other`, a claim of the same source with one value.
-fn time_replaced(claim: &ClaimView, other: &ClaimView) -> Option<Validity> {
-    let (own, its) = (&claim.assertion, &other.assertion);
-    let adds = ClaimMarks::of(own.meta.pairs()).is_addition()
-        || mark(claim).is_some_and(|it| it.role == ClaimRole::Adds);
-    let replaces = !adds && its.timestamp < own.timestamp && !claim.spares(other.period());
-    own.validity.overlap(its.validity).filter(|_| replaces)
-}
-
-/// Whether `claim` is valid whenever `other` is.
-fn spans(claim: &ClaimView, other: &ClaimView) -> bool {
-    covers(claim.assertion.validity, other.assertion.validity)
-}
-
-fn covers(period: Validity, other: Validity) -> bool {
-    let shared = period.overlap(other);
-    shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
-}
-
-/// Yields the claims that do not count, each with the reason.
-fn exclusions(answer: &ResolvedQuestion) -> impl Iterator<Item = (&ClaimView, ExclusionReason)> {
-    let excluded = answer.resolution.excluded.iter();
-    excluded.filter_map(|it| Some((answer.claims.get(it.claim)?, it.reason)))
-}
-
-fn mark(claim: &ClaimView) -> Option<EditionMark> {
-    EditionMark::of_claim(&claim.assertion)
-}
-
-/// The first key that signed a claim. Its authors are identities.
-fn signer(claim: &ClaimView) -> AgentId {
-    let mut keys = (claim.signed_by.iter()).chain(claim.assertion.authors.as_slice());
-    keys.next().copied().unwrap_or(AgentId([0; 32]))
-}
-
-fn cell_key(claim: &ClaimView) -> CellKey {
-    cell_of(ClaimArchive::of(&claim.assertion).claim()).key()
-}
-
-fn place(ClaimView { assertion, .. }: &ClaimView) -> ClaimPlace {
-    let (subject, predicate) = (assertion.subject.as_str(), assertion.predicate.as_str());
-    ClaimPlace::of(subject, predicate, assertion.validity)
-}
-
-fn order(claim: &ClaimView) -> u64 {
-    ClaimPlace::order_of(mark(claim), claim.assertion.timestamp)
 }
 
 pub(super) fn not_read(error: ReadError) -> EraseError {

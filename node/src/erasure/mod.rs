@@ -4,6 +4,7 @@
 
 pub(crate) mod backups;
 mod bulk;
+mod claim;
 mod effects;
 pub(crate) mod embeddings;
 mod files;
