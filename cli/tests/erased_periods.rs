@@ -3,6 +3,7 @@
 use crate::erased_editions::{
     IMPORT, copy_of, erase_phone, import, source_of_phone, table, table_with,
 };
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use serde_json::Value;
 
@@ -187,4 +188,40 @@ fn an_export_with_a_value_that_was_allowed_again_can_be_imported_twice() {
     erase_phone(&copy, "ada");
     let allowed = copy.output("import all.ndjson --apply-rulings --allow-erased");
     assert_eq!(allowed.status.code(), Some(3));
+}
+
+#[test]
+fn more_replaced_periods_than_the_control_plane_has_room_for_stay_ended_on_every_node() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let [file, keys] = ["staff.csv", "keys"].map(|name| cluster.folder().join(name));
+    let rows = String::from_iter((1700..2000).map(|year| format!("ada,{year},old{year}\n")));
+    std::fs::write(&file, format!("id,year,phone\nbob,1800,b\n{rows}")).unwrap();
+    let run = |cluster: &ProcessCluster, node, line: &str| {
+        let line = format!("{line} --key-dir {}", keys.display());
+        cluster.done(node, &Vec::from_iter(line.split(' ')))
+    };
+    let import = IMPORT.replace("staff.csv", file.to_str().unwrap());
+    run(&cluster, 0, &format!("{import} --period {{year}}"));
+    run(&cluster, 0, "assert p://ada phone new --key Shop");
+    until("the nodes agree", || cluster.rested());
+    let answer = run(&cluster, 0, "query p://ada phone --json");
+    let answer: Value = answer.parse().unwrap();
+    let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+
+    cluster.terminate(2);
+    let erase = format!("record erase {} --yes --no-wait", claim.unwrap());
+    run(&cluster, 0, &erase);
+    cluster.run(2);
+    until("the nodes agree", || cluster.rested());
+    until("every node has erased it", || {
+        let periods = |node| {
+            cluster.done(
+                node,
+                &["show", "table", "--prefix", "p://", "--valid-at", "each"],
+            )
+        };
+        let shown = (0..3).map(periods).find(|it| it.contains("ada"));
+        shown.map_or(Ok(()), Err)
+    });
+    cluster.stop();
 }

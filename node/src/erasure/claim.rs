@@ -1,11 +1,12 @@
 //! Decides which claims stay ended, go too or count again when one claim is erased.
 
+use crate::erasure::notes::DatedNotes;
 use api::database::{ClaimView, ResolvedQuestion};
-use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
+use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart};
 use model::lens::ExclusionReason;
 use model::record::{CellKey, ClaimMarks, Validity};
-use model::{AgentId, RecordId, Stamp};
+use model::{AgentId, RecordId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,15 +14,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// made later with an early date.
 const SINGLE_NOTES_MAX: usize = 8;
 
-/// Notes, each with the stamp of the record whose effect it keeps.
-pub(super) type DatedNotes = BTreeMap<ErasureNote, Stamp>;
-
 /// A claim that is about to be erased, among the others on its question.
 pub(super) struct ClaimErasure<'a> {
     answer: &'a ResolvedQuestion,
     pub(super) erased: &'a ClaimView,
     /// The active claims that its source had made before it, the newest first.
     older: Vec<&'a ClaimView>,
+    /// The other claims that its source made at the same time, such as the rest of its list.
+    items: Vec<&'a ClaimView>,
     /// The claims that count in no period. Over all periods, the lens finds a claim outdated by any
     /// later one, so that reason alone does not show it.
     out_of_force: BTreeSet<RecordId>,
@@ -44,6 +44,11 @@ impl<'a> ClaimErasure<'a> {
         };
         let mut older = Vec::from_iter(answer.claims.iter().filter(is_older));
         older.sort_by_key(|it| Reverse(it.assertion.timestamp));
+        let is_item = |it: &&ClaimView| {
+            it.id != id
+                && it.assertion.authors == erased.assertion.authors
+                && it.assertion.timestamp == erased.assertion.timestamp
+        };
         let out_of_force = exclusions(answer)
             .filter(|(_, why)| !matches!(why, ExclusionReason::Outdated(_)))
             .map(|(it, _)| it.id);
@@ -51,6 +56,7 @@ impl<'a> ClaimErasure<'a> {
             answer,
             erased,
             older,
+            items: answer.claims.iter().filter(is_item).collect(),
             out_of_force: out_of_force.collect(),
             counting,
         })
@@ -109,8 +115,8 @@ impl<'a> ClaimErasure<'a> {
             return self.ended_claims(self.answer);
         }
         let mut staying = self.others().filter(|it| self.is_of_source(it));
-        let is_erased = |it: &ClaimView| self.copies().any(|copy| copy.id == it.id);
-        if staying.all(is_erased) {
+        let copies = BTreeSet::from_iter(self.copies().map(|it| it.id));
+        if staying.all(|it| copies.contains(&it.id)) {
             return DatedNotes::new();
         }
         let mut notes = DatedNotes::new();
@@ -165,19 +171,21 @@ impl<'a> ClaimErasure<'a> {
                 outdated.entry(place(claim)).or_default().push(claim);
             }
         }
+        let mut by_place = BTreeMap::<_, Vec<_>>::new();
+        for claim in self.others().filter(|it| self.is_of_source(it)) {
+            by_place.entry(place(claim)).or_default().push(claim);
+        }
+        let candidates = BTreeSet::from_iter(answer.candidates().map(|it| it.id));
         let mut notes = Vec::new();
         for (ended, claims) in outdated {
             let until = claims.iter().map(|it| order(it)).max().unwrap_or(0);
-            let is_covered =
-                |it: &ClaimView| self.is_of_source(it) && place(it) == ended && order(it) <= until;
+            let mut covered = by_place.remove(&ended).unwrap_or_default();
+            covered.retain(|it| order(it) <= until);
             // Among many values, a claim replaces only its own, and the earlier others must stay.
-            let covered = self.others().filter(|it| is_covered(it));
-            let apart = covered.clone().filter(|it| !self.always_replaces(it));
-            let is_too_wide = (answer.candidates())
-                .filter(|it| it.id != id)
-                .chain(apart)
-                .any(is_covered);
-            let are_all = covered.count() == claims.len();
+            let must_stay =
+                |it: &&ClaimView| candidates.contains(&it.id) || !self.always_replaces(it);
+            let is_too_wide = covered.iter().any(must_stay);
+            let are_all = covered.len() == claims.len();
             if is_too_wide || (are_all && claims.len() <= SINGLE_NOTES_MAX) {
                 single.extend(claims);
             } else {
@@ -204,9 +212,10 @@ impl<'a> ClaimErasure<'a> {
         }
         let excluded = BTreeSet::from_iter(exclusions(self.answer).map(|(it, _)| it.id));
         let copies = BTreeSet::from_iter(self.copies().map(|it| it.id));
+        let is_ended = ended_by(notes);
         let (mut ending, staying): (Vec<_>, Vec<_>) = (self.others())
             .filter(|it| self.is_of_source(it) && self.is_in_force(it) && !copies.contains(&it.id))
-            .partition(|it| notes.keys().any(|note| ends(*note, it)));
+            .partition(|it| is_ended(it));
         ending.push(self.erased);
         let is_uncovered = |claim: &ClaimView, ended: &ClaimView| {
             let mut rivals = staying.iter().filter_map(|it| time_replaced(it, claim));
@@ -230,14 +239,9 @@ impl<'a> ClaimErasure<'a> {
     /// Whether the rest of the erased item's list replaces `other`, which must stay in order to
     /// hide a part of a claim that the list spares.
     fn is_left_to_list(&self, other: &ClaimView) -> bool {
-        let is_item = |it: &ClaimView| {
-            it.assertion.timestamp == self.erased.assertion.timestamp
-                && self.is_of_source(it)
-                && self.is_in_force(it)
-        };
         let is_hidden =
             |it: &&ClaimView| self.erased.spares(it.period()) && time_replaced(other, it).is_some();
-        (self.others()).any(|it| is_item(it) && time_replaced(it, other).is_some())
+        (self.items.iter()).any(|it| self.is_in_force(it) && time_replaced(it, other).is_some())
             && self.older.iter().any(is_hidden)
     }
 
@@ -259,23 +263,34 @@ impl<'a> ClaimErasure<'a> {
     }
 }
 
-/// Whether a note on the source of `claim` ends it.
-fn ends(note: ErasureNote, claim: &ClaimView) -> bool {
-    if let ErasureNote::ReplacedCell { edition, cell, .. } = note {
-        return cell == cell_key(claim) && mark(claim).is_none_or(|it| it.edition < edition);
+/// Returns a test of whether `notes` end a claim of their source.
+fn ended_by(notes: &DatedNotes) -> impl Fn(&ClaimView) -> bool {
+    let (mut editions, mut orders) = (BTreeMap::new(), BTreeMap::new());
+    for note in notes.keys() {
+        if let ErasureNote::ReplacedCell { edition, cell, .. } = *note {
+            let latest = editions.entry(cell).or_insert(edition);
+            *latest = edition.max(*latest);
+        } else if let ErasureNote::EndedClaims { place, until, .. } = *note {
+            let latest = orders.entry(place).or_insert(until);
+            *latest = until.max(*latest);
+        }
     }
-    matches!(note, ErasureNote::EndedClaims { place: ended, until, .. }
-        if ended == place(claim) && order(claim) <= until)
-        || note == ErasureNote::ended_claim(signer(claim), claim.id)
+    move |claim| {
+        let is_before = |edition: &EditionId| mark(claim).is_none_or(|it| it.edition < *edition);
+        editions.get(&cell_key(claim)).is_some_and(is_before)
+            || (orders.get(&place(claim))).is_some_and(|until| order(claim) <= *until)
+            || notes.contains_key(&ErasureNote::ended_claim(signer(claim), claim.id))
+    }
 }
 
 /// The period in which `claim` replaces `other`, a claim of the same source with one value.
 fn time_replaced(claim: &ClaimView, other: &ClaimView) -> Option<Validity> {
     let (own, its) = (&claim.assertion, &other.assertion);
+    let shared = own.validity.overlap(its.validity)?;
     let adds = ClaimMarks::of(own.meta.pairs()).is_addition()
         || mark(claim).is_some_and(|it| it.role == ClaimRole::Adds);
     let replaces = !adds && its.timestamp < own.timestamp && !claim.spares(other.period());
-    own.validity.overlap(its.validity).filter(|_| replaces)
+    replaces.then_some(shared)
 }
 
 /// Whether `claim` is valid whenever `other` is.

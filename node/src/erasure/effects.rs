@@ -100,9 +100,7 @@ impl Erasures {
         }
         let revived = erasure.not_ended_by(&notes).into_iter().take(NAMED_MAX);
         let may_count_again = revived.map(|it| it.id.to_string()).collect();
-        for (note, since) in notes {
-            self.note_since(note, since).await?;
-        }
+        Box::pin(self.note_all(notes)).await?;
         if is_imported(claim) {
             Box::pin(self.note_value(claim, erasure.erased)).await?;
         } else if self.has_rules() {

@@ -16,6 +16,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
+/// The most notes on one erased claim that go through the control plane.
+const ORDERED_NOTES_MAX: usize = 16;
+
+/// Notes, each with the stamp of the record whose effect it keeps.
+pub(super) type DatedNotes = BTreeMap<ErasureNote, Stamp>;
+
 /// The keys and names by which the sources of an import's claims are recognised.
 #[derive(Default)]
 struct ImportedSources {
@@ -59,6 +65,21 @@ impl Erasures {
         }
     }
 
+    /// Like [`Self::note_since`] for each note. More than a few are left to anti-entropy.
+    pub(super) async fn note_all(&self, mut notes: DatedNotes) -> Result<(), EraseError> {
+        self.notes(|known| notes.retain(|it, _| !known.all().contains(it)));
+        let are_many = notes.len() > ORDERED_NOTES_MAX && self.has_rules();
+        if let Some((last, _)) = notes.last_key_value().filter(|_| are_many) {
+            self.spread_dated(&notes).await?;
+            self.until_noted(*last).await;
+            return Ok(());
+        }
+        for (note, since) in notes {
+            self.note_since(note, since).await?;
+        }
+        Ok(())
+    }
+
     /// Stores the notes of another cluster, or only counts those that are new. There may be too
     /// many for the control plane, so anti-entropy spreads them, and this waits briefly for that.
     pub(crate) async fn take_notes(
@@ -79,11 +100,15 @@ impl Erasures {
 
     /// Stores notes on this node, from where anti-entropy spreads them.
     pub(super) async fn spread(&self, notes: &BTreeSet<ErasureNote>) -> Result<(), EraseError> {
+        let dated = notes.iter().map(|it| (*it, Stamp::from_bits(1)));
+        self.spread_dated(&dated.collect()).await
+    }
+
+    async fn spread_dated(&self, notes: &DatedNotes) -> Result<(), EraseError> {
         // Every node that is given a note must make the same tombstone of it.
-        let stamp = Stamp::from_bits(1);
-        let tombstone = |it: &ErasureNote| it.tombstone(stamp, AgentId([0; 32]), Timestamp::EPOCH);
-        let store = &self.node.store;
-        (store.take_erasures(notes.iter().map(tombstone).collect())).await?;
+        let tombstones = (notes.iter())
+            .map(|(note, since)| note.tombstone(*since, AgentId([0; 32]), Timestamp::EPOCH));
+        self.node.store.take_erasures(tombstones.collect()).await?;
         self.gatherer.replica.changed([Home::GLOBAL]);
         Ok(())
     }
