@@ -586,6 +586,8 @@ test("a zone without a name keeps its summer time", (context) => {
   assert.match(localZone(), /^CET-1CEST;M3.5.0;M10.5.0.3,/);
   process.env.TZ = "CET-1CEST";
   assert.match(localZone(), /^CET-1CEST;M3.2.0;M11.1.0,/);
+  process.env.TZ = "EST5EDT";
+  assert.doesNotMatch(localZone(), /;/);
   process.env.TZ = "<+0530>-5:30";
   assert.match(localZone(), /^\+05:30,/);
 });
@@ -611,6 +613,31 @@ test("today begins when a rule's clocks say so", async (context) => {
   assert.equal((await bob.ask("a://time", "is")).winner.valid_from, Date.UTC(2020, 6, 15, 8));
   await bob.say("a://year", "is", "in", { period: 2020 });
   assert.equal((await bob.ask("a://year", "is", { valid_at: "2020-06-01" })).value, "in");
+});
+
+test("a copied zone file keeps the summer time of its past", async (context) => {
+  const { url } = await startNode(context);
+  const [{ TZ }, key, folder] = [process.env, await AgentKey.create(), mkdtempSync(`${tmpdir()}/`)];
+  context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
+  context.after(() => rmSync(folder, { recursive: true }));
+  const cases = [
+    ["America/Sao_Paulo", "2018-01-15", "-02:00"],
+    ["Europe/Moscow", "2012-01-15", "+04:00"],
+    ["Europe/Berlin", "1990-10-15", "+01:00"],
+    ["Europe/Berlin", "2045-07-15", "+02:00"],
+    ["America/New_York", "2005-03-20", "-05:00"],
+  ];
+  for (const [place, [zone, day, offset]] of cases.entries()) {
+    writeFileSync(`${folder}/${place}`, readFileSync(`/usr/share/zoneinfo/${zone}`));
+    process.env.TZ = `${folder}/${place}`;
+    const bob = new Memory(url, key);
+    await bob.say(`a://${place}`, "bound", "in", { valid_from: `${day}T00:00` });
+    await bob.say(`a://${place}`, "named", "in", { period: `since ${day}` });
+    for (const predicate of ["bound", "named"]) {
+      const { winner } = await bob.ask(`a://${place}`, predicate, { valid_at: "2050-01-01" });
+      assert.equal(winner.valid_from, Date.parse(`${day}T00:00${offset}`), `${zone} ${predicate}`);
+    }
+  }
 });
 
 test("a named model finds only its own vectors, and adds the missing ones", async (context) => {

@@ -1585,37 +1585,152 @@ const SUMMER_RULE = new RegExp(
     ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
 
+/** @typedef {(ms: number) => number} ZoneClock how far a zone is ahead of UTC at a time */
+/** @typedef {{ name: string, aheadMs: ZoneClock }} UnnamedZone with its name for requests */
+
+/** The latest result of `unnamedZone`, with the `TZ` that it is for.
+ * @type {{ setting?: string, zone?: UnnamedZone } | undefined} */
+let knownZone;
+
 /** The name of the local time zone, and its offset for nodes that do not know the name. */
 export function localZone() {
-  const minutesBehind = new Date().getTimezoneOffset();
-  const offset = new Date(Math.abs(minutesBehind) * 60_000).toISOString().slice(11, 16);
-  const name = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  return `${zoneRule(name) ?? name},${minutesBehind > 0 ? "-" : "+"}${offset}`;
+  const { name = zoneName(), aheadMs = namedClock } = unnamedZone() ?? {};
+  return `${name},${offsetText(aheadMs(Date.now()))}`;
 }
 
-/** The POSIX rule of a zone that Node.js cannot name, with semicolons for its commas.
- * @param {string | undefined} name */
-function zoneRule(name) {
+function zoneName() {
+  return new Intl.DateTimeFormat().resolvedOptions().timeZone;
+}
+
+/** @type {ZoneClock} */
+function namedClock(ms) {
+  return -new Date(ms).getTimezoneOffset() * 60_000;
+}
+
+/** An offset like `-03:30`. @param {number} aheadMs */
+function offsetText(aheadMs) {
+  return (aheadMs < 0 ? "-" : "+") + new Date(Math.abs(aheadMs)).toISOString().slice(11, 16);
+}
+
+/** The local zone, if it is given as a POSIX rule or a copied file. `Date` applies neither. */
+function unnamedZone() {
   const { process, Deno } = /** @type {any} */ (globalThis);
   // Deno would ask its user for permission.
   if (Deno || !process) return undefined;
-  let rule = process.env?.TZ?.replace(/^:/, "") ?? (name ? "" : "/etc/localtime");
+  const setting = process.env?.TZ?.replace(/^:/, "");
+  if (knownZone && knownZone.setting === setting) return knownZone.zone;
+  let zone;
   try {
-    // The last line of a zone's file is its rule.
-    const lines = rule.startsWith("/") &&
-      process.getBuiltinModule("fs").readFileSync(rule, "latin1");
-    if (lines) rule = lines.trimEnd().split("\n").at(-1);
+    const path = setting ?? "/etc/localtime";
+    if (path.startsWith("/")) {
+      const files = process.getBuiltinModule("fs");
+      const isNamed = !setting && zoneName() && files.lstatSync(path).isSymbolicLink();
+      if (!isNamed) zone = zoneOfFile(files.readFileSync(path));
+    } else if (!zoneName()?.includes("/")) {
+      // Some names, such as `EST5EDT`, only look like a rule.
+      zone = zoneOfRule(path);
+    }
   } catch {
-    return undefined;
+    // Without a readable file, `Date` knows best.
   }
+  knownZone = { setting, zone };
+  return zone;
+}
+
+/** @param {string} rule @returns {UnnamedZone | undefined} */
+function zoneOfRule(rule) {
   // A rule without summer time is an offset, which counts westwards.
-  const [, sign, hours, minutes = "00"] =
-    /^(?:[A-Z]{3,}|<.+>)([+-]?)(\d\d?)(?::(\d\d))?$/.exec(rule) ?? [];
-  const isNamed = name && name !== "UTC";
-  if (hours && !isNamed) return `${sign === "-" ? "+" : "-"}${hours.padStart(2, "0")}:${minutes}`;
+  const [, offset] = /^(?:[A-Z]{3,}|<[^>]+>)([+-]?\d\d?(?::\d\d)?)$/.exec(rule) ?? [];
+  if (offset) return { name: offsetText(-clockMs(offset)), aheadMs: () => -clockMs(offset) };
   // Like the C library, take the days of the United States for a summer time that names none.
-  if (/^[A-Z]{3,}[-+:\d]+[A-Z]{3,}[-+:\d]*$/.test(rule)) rule += ",M3.2.0,M11.1.0";
-  return /^[ -~]+,[ -~]+$/.test(rule) ? rule.replaceAll(",", ";") : undefined;
+  const isBare = /^[A-Z]{3,}[-+:\d]+[A-Z]{3,}[-+:\d]*$/.test(rule);
+  const name = (isBare ? `${rule},M3.2.0,M11.1.0` : rule).replaceAll(",", ";");
+  if (!/^[ -~]+$/.test(name) || !SUMMER_RULE.test(name)) return undefined;
+  /** @type {ZoneClock} */
+  const aheadMs = (ms) => {
+    const [first, last] = ruleChanges(name, new Date(ms).getUTCFullYear());
+    return (first.ms <= ms && ms < last.ms ? first : last).aheadMs;
+  };
+  return { name, aheadMs };
+}
+
+/** The changes of the clocks in a year, in their order. A rule without summer time has none.
+ * @param {string} rule with semicolons @param {number} year */
+function ruleChanges(rule, year) {
+  const parts = SUMMER_RULE.exec(rule);
+  if (!parts) return [];
+  const [, winter, summer, first, firstTime = "2", last, lastTime = "2"] = parts;
+  const winterMs = -clockMs(winter);
+  const summerMs = summer ? -clockMs(summer) : winterMs + clockMs("1");
+  return [
+    { ms: ruleDayMs(year, first) + clockMs(firstTime) - winterMs, aheadMs: summerMs },
+    { ms: ruleDayMs(year, last) + clockMs(lastTime) - summerMs, aheadMs: winterMs },
+  ].sort((one, other) => one.ms - other.ms);
+}
+
+/** Reads a zone's file. Its table has the past changes of the clocks, and its rule the later ones.
+ * @param {Uint8Array} file @returns {UnnamedZone | undefined} */
+function zoneOfFile(file) {
+  const { firstAheadMs, changes, rule } = parseZoneFile(file);
+  const [later, last] = [zoneOfRule(rule), changes.at(-1)];
+  if (!last) return later;
+  /** @type {ZoneClock} */
+  const aheadMs = (ms) => {
+    if (later && ms >= last.ms) return later.aheadMs(ms);
+    return changes.filter((change) => change.ms <= ms).at(-1)?.aheadMs ?? firstAheadMs;
+  };
+  const times = changes.map(({ ms }) => ms);
+  for (let year = 1970; year <= new Date().getUTCFullYear() + 1; year++) {
+    const ruled = ruleChanges(later?.name ?? "", year).map(({ ms }) => ms);
+    times.push(Date.UTC(year, 0), Date.UTC(year, 6), ...ruled);
+  }
+  const name = nameLike(aheadMs, times) ?? later?.name ?? offsetText(aheadMs(Date.now()));
+  return { name, aheadMs };
+}
+
+/** Parses the TZif format of RFC 8536, from version 2 on. @param {Uint8Array} file */
+function parseZoneFile(file) {
+  const HEADER_BYTES = 44;
+  const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
+  const countsAt = (/** @type {number} */ header) =>
+    Array.from({ length: 6 }, (_, place) => view.getUint32(header + 20 + 4 * place));
+  // The first block of data has times of 4 bytes, for older programs.
+  const [utcFlags, standardFlags, leaps, shortTimes, types, letters] = countsAt(0);
+  const header = HEADER_BYTES + 5 * shortTimes + 6 * types + letters + 8 * leaps + standardFlags +
+    utcFlags;
+  const [, , , length] = countsAt(header);
+  const timesAt = header + HEADER_BYTES;
+  const typesAt = timesAt + 9 * length;
+  const aheadMsOf = (/** @type {number} */ type) => view.getInt32(typesAt + 6 * type) * 1000;
+  const firstAheadMs = aheadMsOf(0);
+  const changes = Array.from({ length }, (_, place) => ({
+    ms: Number(view.getBigInt64(timesAt + 8 * place)) * 1000,
+    aheadMs: aheadMsOf(view.getUint8(timesAt + 8 * length + place)),
+  }));
+  const rule = new TextDecoder("latin1").decode(file).split("\n").at(-2) ?? "";
+  return { firstAheadMs, changes, rule };
+}
+
+/** The zone whose clocks have agreed with `aheadMs` for the longest time, since a node knows zones
+ * by name. None if no zone agrees around the present.
+ * @param {ZoneClock} aheadMs @param {number[]} times when the clocks may change */
+function nameLike(aheadMs, times) {
+  const yearMs = 366 * DAY_MS;
+  const tried = times.flatMap((ms) => [ms, ms - 1000])
+    .filter((ms) => ms > 0 && ms < Date.now() + yearMs).sort((one, other) => other - one);
+  let formats = Intl.supportedValuesOf("timeZone").map((timeZone) =>
+    new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" })
+  );
+  for (const ms of tried) {
+    const agreeing = formats.filter((format) =>
+      clockMs(format.format(ms).split("GMT")[1] || "0") === aheadMs(ms)
+    );
+    if (agreeing.length) formats = agreeing;
+    else if (ms > Date.now() - yearMs) return undefined;
+    else break;
+  }
+  const names = formats.map((format) => format.resolvedOptions().timeZone);
+  return names.includes(zoneName()) ? zoneName() : names[0];
 }
 
 /** Milliseconds since the Unix epoch. A word such as `today` means that day's local start.
@@ -1623,34 +1738,17 @@ function zoneRule(name) {
 function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
-  // `Date` knows the local time only in a zone that has a name.
-  const isLocal = /^\d{4}-\d\d-\d\d[T ]\d\d:[\d:.]+$/.test(String(time)) &&
-    /^[-+]|;/.test(localZone());
+  const zone = unnamedZone();
+  const isLocal = zone && /^\d{4}-\d\d-\d\d[T ]\d\d:[\d:.]+$/.test(String(time));
   if (place < 0 && !isLocal) return new Date(time).getTime();
-  const aheadMs = zoneOffsets();
+  const aheadMs = zone?.aheadMs ?? namedClock;
   const onClocks = isLocal
     ? Date.parse(`${String(time).replace(" ", "T")}Z`)
     : (Math.floor((Date.now() + aheadMs(Date.now())) / DAY_MS) + place - 1) * DAY_MS;
-  return onClocks - aheadMs(onClocks - aheadMs(onClocks));
-}
-
-/** Returns how far the local clocks are ahead of UTC at a time. Node.js applies no POSIX rule.
- * @returns {(ms: number) => number} */
-function zoneOffsets() {
-  const [offset] = /^[-+][:\d]+/.exec(localZone()) ?? [];
-  if (offset) return () => clockMs(offset);
-  const parts = SUMMER_RULE.exec(localZone());
-  if (!parts) return (ms) => -new Date(ms).getTimezoneOffset() * 60_000;
-  const [, winter, summer, first, firstTime = "2", last, lastTime = "2"] = parts;
-  const winterMs = -clockMs(winter);
-  const summerMs = summer ? -clockMs(summer) : winterMs + clockMs("1");
-  return (ms) => {
-    const year = new Date(ms).getUTCFullYear();
-    const from = ruleDayMs(year, first) + clockMs(firstTime) - winterMs;
-    const to = ruleDayMs(year, last) + clockMs(lastTime) - summerMs;
-    const isSummer = from < to ? from <= ms && ms < to : from <= ms || ms < to;
-    return isSummer ? summerMs : winterMs;
-  };
+  // A time that the clocks skip or repeat is read with the offset from before their change.
+  const [before, after] = [onClocks - DAY_MS, onClocks + DAY_MS].map(aheadMs);
+  const fits = (/** @type {number} */ ahead) => aheadMs(onClocks - ahead) === ahead;
+  return onClocks - (!fits(before) && fits(after) ? after : before);
 }
 
 /** The milliseconds of a time like `-3:30`. @param {string} time */
