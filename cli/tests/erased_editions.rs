@@ -649,6 +649,35 @@ fn an_erased_import_is_refused_under_a_new_key_once_its_source_has_no_name() {
 }
 
 #[test]
+fn a_team_is_refused_its_own_erased_import_under_a_new_key_and_learns_of_no_other() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret", "");
+    let source = source_of_phone(&node, "ada");
+    node.run("record erase --import staff-1 --yes");
+    node.run(&format!("record erase {source} --yes"));
+    std::fs::remove_dir_all(node.folder.path().join("keys")).unwrap();
+    let mut first = node.command("key add root --root --out root.key");
+    assert!(
+        first
+            .env("STEMEDB_DATA_DIR", "data")
+            .status()
+            .unwrap()
+            .success()
+    );
+    for (team, is_refused) in [("p", true), ("other", false)] {
+        let rights = format!("--read {team}:// --write {team}://");
+        node.run(&format!(
+            "key add {team} --access-key root.key --out {team}.key {rights}"
+        ));
+        let import = IMPORT.replace("p://", &format!("{team}://"));
+        let said = node.warns(&format!("{import} --access-key {team}.key"));
+        assert_eq!(said.contains("--allow-erased=import"), is_refused, "{said}");
+    }
+    let export = node.prints("record export --prefix p:// --access-key root.key");
+    assert!(!export.contains("secret"), "{export}");
+}
+
+#[test]
 fn an_export_of_one_source_counts_the_values_that_only_the_original_has_again() {
     let node = NodeFolder::start();
     import(&node, "ada,a bob,b cy,c", "");

@@ -31,6 +31,11 @@ impl GuardedDatabase<'_> {
         }
         let key = plan.key;
         let mut page = self.database.identities(plan).await?;
+        for importer in std::mem::take(&mut page.erased_importers) {
+            if checks_name && Box::pin(self.may_write_table_of(importer)).await? {
+                page.erased_importers.push(importer);
+            }
+        }
         for identity in &mut page.identities {
             if checks_name && Box::pin(self.may_write_table_of(identity.id)).await? {
                 continue;

@@ -35,8 +35,8 @@ pub struct IdentityPage {
     pub is_cut: bool,
     /// The stamp of the last source that was read, if another page may follow.
     pub cursor: Option<Stamp>,
-    /// Whether the plan's name has ended, and may have been that of an erased import's source.
-    pub may_have_erased_import: bool,
+    /// If the plan's name has ended: the keys that may have had it, and have an erased import.
+    pub erased_importers: Vec<AgentId>,
     /// The identities that the plan's key has asked to join, and that have not admitted it yet.
     pub requests: Vec<AgentId>,
     /// The links about the plan's key, the newest first.

@@ -36,7 +36,7 @@ pub(crate) async fn identities(
         complete: !page.is_cut,
         cursor: page.cursor.map(|it| it.to_string()),
         names_hidden: database.confined_key().is_some(),
-        may_have_erased_import: page.may_have_erased_import && database.confined_key().is_none(),
+        may_have_erased_import: !page.erased_importers.is_empty(),
         requests: page.requests.iter().map(ToString::to_string).collect(),
         links: page.links.iter().map(shown_link).collect(),
     }))

@@ -49,18 +49,19 @@ impl NameView<'_> {
         Ok(withdrawn.records.is_empty())
     }
 
-    /// Whether any of the `importers` has an erased import, and has lost its name.
-    pub fn has_nameless_erased(self, importers: Vec<AgentId>) -> Result<bool, ReadError> {
+    /// Selects the `importers` that have an erased import, and have lost their name.
+    pub fn nameless_erased(self, importers: Vec<AgentId>) -> Result<Vec<AgentId>, ReadError> {
+        let mut found = Vec::new();
         for key in importers {
             if self
                 .reader
                 .erasure_notes(|notes| notes.has_erased_import(key))
                 && !self.has_name(key)?
             {
-                return Ok(true);
+                found.push(key);
             }
         }
-        Ok(false)
+        Ok(found)
     }
 
     /// Whether any key of the identity of `key` has a source record in force.

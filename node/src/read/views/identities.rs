@@ -37,7 +37,7 @@ pub(crate) async fn list_identities(
                 standing,
                 as_of,
             };
-            let mut page = page(view, &plan)?;
+            let (mut page, is_name_lost) = page(view, &plan)?;
             if let Some(key) = plan.key {
                 caches.identities.links(reader, |links| {
                     page.requests = Vec::from_iter(links.requests(key, standing));
@@ -45,10 +45,10 @@ pub(crate) async fn list_identities(
                     page.links = newest_links(key, &links.about(key));
                 })?;
             }
-            if page.may_have_erased_import {
+            if is_name_lost {
                 let importers = |it: &ImportRegister| Ok(Vec::from_iter(it.latest.keys().copied()));
                 let importers = caches.imports.read(reader, importers)?;
-                page.may_have_erased_import = view.has_nameless_erased(importers)?;
+                page.erased_importers = view.nameless_erased(importers)?;
             }
             Ok(page)
         };
@@ -57,7 +57,8 @@ pub(crate) async fn list_identities(
     read.await
 }
 
-fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::ReadError> {
+/// Also returns whether a source with the name in `plan` is erased or withdrawn.
+fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<(IdentityPage, bool), store::ReadError> {
     let identities = &view.standing.identities;
     let titled = plan.name.as_deref().map(ReferenceAnchor::title);
     let anchor = titled.unwrap_or(ReferenceAnchor::TITLED_SOURCES);
@@ -87,10 +88,10 @@ fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::
     sources.sort_unstable_by_key(StoredRecord::id);
     sources.dedup_by_key(|source| source.id());
     let is_erased = |name: &str| view.reader.erasure_notes(|it| it.has_hash(name_note(name)));
-    page.may_have_erased_import = plan.name.as_deref().is_some_and(is_erased);
+    let mut is_name_lost = plan.name.as_deref().is_some_and(is_erased);
     for record in &sources {
         let counts = view.counts(record)?;
-        page.may_have_erased_import |= titled.is_some() && !counts;
+        is_name_lost |= titled.is_some() && !counts;
         if let Some(source) = record.source().filter(|_| counts) {
             for signer in record.agents() {
                 let own = found.entry(identities.identity(signer)).or_default();
@@ -119,7 +120,7 @@ fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::
         sources,
     });
     page.identities = listed.collect();
-    Ok(page)
+    Ok((page, is_name_lost))
 }
 
 /// The newest of the links about `key`. Those of others cannot crowd out the key's own.
