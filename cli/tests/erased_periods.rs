@@ -5,7 +5,7 @@ use crate::erased_editions::{
 };
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const IN_2020: &str = "--valid-at 2020-06-01";
 
@@ -33,40 +33,96 @@ fn an_erased_value_still_ends_those_that_it_replaced_in_other_periods() {
 }
 
 #[test]
-fn an_erasure_names_the_earlier_claims_that_count_again() {
+fn an_erasure_names_the_earlier_row_of_a_series() {
     let node = NodeFolder::start();
     let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";
     node.write("staff.csv", rows);
     node.run(&format!("{IMPORT} --date {{on}}"));
-    import(&node, "bob,old cy,old", "--period 2019-2021");
-    import(&node, "bob,new", "--period 2020");
-    import(&node, "cy,new", "--period 2019-2021");
-    import(&node, "di,old", "--period 2019");
-    import(&node, "di,new", "--period 2020");
-    import(&node, "bob,later cy,later di,later", "--period 2023");
-    for (id, is_revived) in [("ada", true), ("bob", true), ("cy", false), ("di", false)] {
-        let winner = || {
-            let answer = node.json(&format!("query p://{id} phone {IN_2020}"));
-            answer["result"]["answers"][0]["winner"]["id"].clone()
-        };
-        let done = node.json(&format!(
-            "record erase {} --yes",
-            winner().as_str().unwrap()
-        ));
-        assert_eq!(done["may_count_again"][0], winner(), "{id}: {done}");
-        assert_eq!(winner().is_string(), is_revived, "{id}");
+    let done = erase_value(&node, "new");
+    let answer = node.json("query p://ada phone");
+    let winner = &answer["result"]["answers"][0]["winner"];
+    assert_eq!(winner["object"]["value"], "old");
+    assert_eq!(done["may_count_again"], json!([winner["id"]]));
+}
+
+/// The phone of `p://ada` in the years 2019 to 2021, with a dash for none.
+fn phones_by_year(node: &NodeFolder) -> String {
+    let phones = (2019..=2021).map(|year| {
+        let reply = node.json(&format!("query p://ada phone --valid-at {year}-06-01"));
+        let value = &reply["result"]["answers"][0]["winner"]["object"]["value"];
+        value.as_str().unwrap_or("-").to_owned()
+    });
+    Vec::from_iter(phones).join(" ")
+}
+
+#[test]
+fn a_partly_replaced_value_stays_ended_in_that_part() {
+    for is_whole_import in [false, true] {
+        let node = NodeFolder::start();
+        import(&node, "ada,old bob,b", "--period 2019-2021");
+        import(&node, "ada,new", "--period 2020");
+        match is_whole_import {
+            true => drop(node.run("record erase --import staff-2 --yes")),
+            false => assert!(erase_value(&node, "new")["may_count_again"].is_null()),
+        }
+        assert_eq!(phones_by_year(&node), "old - old");
+        assert!(!table_with(&node, IN_2020).contains("ada"));
+        assert_eq!(phones_by_year(&copy_of(&node, "")), "old - old");
+        node.run("import --undo staff-2");
+        assert_eq!(phones_by_year(&node), "old old old");
     }
+}
+
+#[test]
+fn a_file_states_its_value_again_where_an_erased_one_had_replaced_it() {
+    let node = NodeFolder::start();
+    import(&node, "ada,old", "--period 2019-2021");
+    node.run("assert p://ada phone new --key Shop --valid-from 2020-01-01 --valid-to 2021-01-01");
+    erase_value(&node, "new");
+    assert_eq!(phones_by_year(&node), "old - old");
+    import(&node, "ada,old", "--period 2019-2021");
+    assert_eq!(phones_by_year(&node), "old old old");
+}
+
+#[test]
+fn an_erased_correction_ends_what_it_had_replaced_also_after_a_later_retraction() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for value in ["old", "wrong --period 2020", "last --period 2020"] {
+        node.run(&format!("record value correct p://ada phone {value}"));
+    }
+    erase_value(&node, "wrong");
+    assert_eq!(phones_by_year(&node), "old last old");
+    node.run(&format!("retract {}", id_of_value(&node, "last")));
+    assert_eq!(phones_by_year(&node), "old - old");
+    node.run("record value correct p://ada phone old --period all");
+    assert_eq!(phones_by_year(&node), "old old old");
+}
+
+#[test]
+fn an_erased_import_ends_the_values_that_its_file_had_not_been_compared_with() {
+    let node = NodeFolder::start();
+    import(&node, "ada,first", "--period 2019");
+    node.run("assert p://ada phone second --key Shop --valid-from 2021-01-01");
+    import(&node, "ada,secret", "");
+    node.run("record erase --import staff-2 --yes");
+    assert_eq!(phones_by_year(&node), "- - -");
+    node.run("import --undo staff-2");
+    assert_eq!(phones_by_year(&node), "first - second");
 }
 
 /// Erases the one claim on the phone of `p://ada` that has `value`, and returns the reply.
 fn erase_value(node: &NodeFolder, value: &str) -> Value {
+    node.json(&format!("record erase {} --yes", id_of_value(node, value)))
+}
+
+fn id_of_value(node: &NodeFolder, value: &str) -> String {
     let reply = node.json("query p://ada phone --lens none --valid-at any");
     let listed = |name: &str| reply["result"]["answers"][0][name].as_array().unwrap();
     let excluded = listed("excluded").iter().map(|it| &it["claim"]);
     let mut claims = listed("candidates").iter().chain(excluded);
     let claim = claims.find(|it| it["object"]["value"] == value).unwrap();
-    let id = claim["id"].as_str().unwrap();
-    node.json(&format!("record erase {id} --yes"))
+    claim["id"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -106,17 +162,15 @@ fn an_erasure_ends_no_value_that_counts_in_one_of_many_periods() {
 }
 
 #[test]
-fn a_value_that_an_ended_one_had_hidden_stays_hidden_or_is_named() {
-    for (list, expected, named) in [("wrong kept", "kept", 0), ("wrong", "first", 1)] {
+fn a_value_that_an_ended_one_had_hidden_stays_hidden() {
+    for (list, expected) in [("wrong kept", "first kept kept"), ("wrong", "first - -")] {
         let node = NodeFolder::start();
         node.add_curator();
         node.run("assert p://ada phone first --valid-to 2021-01-01");
         node.run("assert p://ada phone second --valid-from 2020-01-01");
         node.run(&format!("record value correct p://ada phone {list}"));
-        let done = erase_value(&node, "wrong");
-        assert!(table_with(&node, IN_2020).contains(expected), "{list}");
-        let listed = done["may_count_again"].as_array().map_or(0, Vec::len);
-        assert_eq!(listed, named, "{done}");
+        erase_value(&node, "wrong");
+        assert_eq!(phones_by_year(&node), expected);
     }
 }
 

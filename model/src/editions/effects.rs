@@ -7,9 +7,9 @@
 
 use super::holders::{CellClaims, CellHolder, CellState};
 use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
-use crate::erasure::SourceNotes;
+use crate::erasure::{ClaimGap, SourceNotes};
 use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
-use crate::record::{EditionDating, TableEdition};
+use crate::record::{EditionDating, TableEdition, Validity};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,11 +18,35 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct EditionEffects {
     /// The claims that a later edition has dropped, or whose import was undone.
     pub excluded: BTreeMap<RecordId, ExclusionReason>,
+    /// The periods in which erased claims had replaced each claim, sorted.
+    pub gaps: BTreeMap<RecordId, Vec<ClaimGap>>,
     /// For each decision that signs no basis, the claims that were excluded when it was accepted.
     pub excluded_at_decision: BTreeMap<RecordId, BTreeMap<RecordId, ExclusionReason>>,
     /// The stamp from which the claims and editions have had these effects, if no import was
     /// undone since.
     pub since: Stamp,
+}
+
+impl EditionEffects {
+    /// The note of a gap that `claim` has at a moment or, without a moment, for all of its period.
+    pub(crate) fn gap_at(
+        &self,
+        claim: &StoredClaim<'_>,
+        moment: Option<ValidTime>,
+    ) -> Option<RecordId> {
+        let applies = |gap: &&ClaimGap| match moment {
+            Some(moment) => gap.period.contains(moment),
+            None => gap.period.covers(claim.validity),
+        };
+        Some(self.gaps.get(&claim.id)?.iter().find(applies)?.note)
+    }
+
+    /// Yields the period of `claim` and those of its gaps. Only at their bounds can the passing of
+    /// time change whether it counts.
+    pub fn periods_of(&self, claim: &StoredClaim<'_>) -> impl Iterator<Item = Validity> {
+        let gaps = self.gaps.get(&claim.id).into_iter().flatten();
+        std::iter::once(claim.validity).chain(gaps.map(|it| it.period))
+    }
 }
 
 /// The claims on a question, and all that editions change about them.

@@ -209,6 +209,13 @@ impl<'s> SourceEditions<'s> {
         missing
     }
 
+    /// Whether the edition with this [tag](EditionId::tag) is undone, withdrawn or barred.
+    pub fn is_taken_back(&mut self, tag: [u8; 4]) -> bool {
+        let lineage = self.lineage;
+        let mut known = lineage.begun().chain(lineage.notes.undone.keys().copied());
+        known.any(|id| id.tag == tag && !self.stands(id, &[]))
+    }
+
     /// Whether an edition that signed `own` in a cell decides it, unless a later one does.
     pub(super) fn stands(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
         let is_barred = own.is_empty() && self.lineage.barred(id).is_some();

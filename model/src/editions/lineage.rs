@@ -145,6 +145,11 @@ impl EditionLineage {
         counting.map(|it| &*it.edition)
     }
 
+    /// The edition `id`, if it is complete and counts.
+    pub fn edition(&self, id: EditionId) -> Option<&TableEdition> {
+        self.find(id).filter(|it| it.counts).map(|it| &*it.edition)
+    }
+
     /// Whether an edition follows one that does not count.
     pub fn has_barred(&self) -> bool {
         self.has_barred
@@ -185,6 +190,11 @@ impl EditionLineage {
     /// The record that began the edition `id`, if it is known.
     pub fn import(&self, id: EditionId) -> Option<RecordId> {
         self.imports.get(&id).copied()
+    }
+
+    /// The ids of all editions, whether or not their imports were finished.
+    pub(super) fn begun(&self) -> impl Iterator<Item = EditionId> {
+        self.imports.keys().copied()
     }
 
     /// The ids of the unfinished imports after `id`, the latest first.

@@ -76,6 +76,12 @@ impl<'c> ClaimExclusions<'c> {
         self.reasons.get(&claim).copied()
     }
 
+    /// Whether an erased claim had replaced this one in some period. Only a new claim can state
+    /// its value there again.
+    fn has_gap(&self, claim: RecordId) -> bool {
+        self.context.editions.gaps.contains_key(&claim)
+    }
+
     /// Whether `author` has ever retracted the claim.
     pub(super) fn was_taken_back(&self, claim: RecordId, author: AgentId) -> bool {
         self.retracted.contains(&(claim, author))
@@ -154,6 +160,7 @@ impl SourceEditions<'_> {
         let can_be_kept = !inherited.claims.is_empty()
             && inherited.claims == cell.state.held
             && later.is_empty()
+            && !held.clone().any(|it| exclusions.has_gap(it.claim.id))
             && (held.clone()).all(|it| (counts(&it) || is_overruled(&it)) && is_like_latest(it));
         let dated = |it: &SourceClaim<'_>, date: Timestamp| DatedDigest {
             digest: ContentDigest::of(it.archive),

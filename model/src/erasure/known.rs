@@ -5,7 +5,7 @@ use super::{
 };
 use crate::editions::EditionId;
 use crate::lens::AuthorStanding;
-use crate::record::{CellKey, SourceClass, TableEdition};
+use crate::record::{CellKey, SourceClass, TableEdition, Validity};
 use crate::{AgentId, ErasedRecord, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +23,22 @@ pub struct ErasureNotes {
     sources: BTreeMap<KeyStart, SourceNotes>,
     /// The notes on sources and epochs, each with its time, by the beginning of that record's id.
     evidence: BTreeMap<[u8; 19], BTreeMap<ErasureNote, Stamp>>,
+    /// The gaps in claims, by the beginning of each claim's id.
+    gaps: BTreeMap<[u8; 13], Vec<ClaimGap>>,
+}
+
+/// A period in which an erased claim had replaced one that stays. The claim does not count in it,
+/// and still replaces those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClaimGap {
+    /// The id of the gap's note, which stands for the erased claim.
+    pub note: RecordId,
+    /// The time of validity that the claim lacks.
+    pub period: Validity,
+    /// The [tag](EditionId::tag) of the edition that the erased claim named.
+    pub edition: Option<[u8; 4]>,
+    /// When the erased claim was accepted.
+    pub since: Stamp,
 }
 
 /// The notes that concern the editions and claims of one source.
@@ -65,6 +81,18 @@ impl ErasureNotes {
         {
             let notes = self.evidence.entry(record).or_default();
             notes.insert(note, note.since(tombstone));
+        } else if let ErasureNote::Gap {
+            record,
+            period,
+            edition,
+        } = note
+        {
+            self.gaps.entry(record).or_default().push(ClaimGap {
+                note: tombstone.id,
+                period,
+                edition,
+                since: note.since(tombstone),
+            });
         }
         if let Some(signer) = note.signer() {
             let source = self.sources.entry(signer).or_default();
@@ -159,7 +187,12 @@ impl ErasureNotes {
 
     /// Whether any note keeps claims from counting.
     pub fn has_effects(&self) -> bool {
-        self.has_sources() || !self.evidence.is_empty()
+        self.has_sources() || !self.evidence.is_empty() || !self.gaps.is_empty()
+    }
+
+    /// The gaps in the claim `id`, in the order of their arrival.
+    pub fn gaps_in(&self, id: RecordId) -> &[ClaimGap] {
+        self.gaps.get(&start_of(&id.0)).map_or(&[], Vec::as_slice)
     }
 
     /// The notes on the source that has these keys.
@@ -275,6 +308,7 @@ impl SourceNotes {
             }
             ErasureNote::Hash(_)
             | ErasureNote::Rule(_)
+            | ErasureNote::Gap { .. }
             | ErasureNote::SupersededEpoch { .. }
             | ErasureNote::Author { .. }
             | ErasureNote::Tier { .. } => {}

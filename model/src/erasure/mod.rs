@@ -11,7 +11,7 @@ mod known;
 mod note;
 mod rule;
 
-pub use known::{ErasureNotes, SourceNotes};
+pub use known::{ClaimGap, ErasureNotes, SourceNotes};
 pub use note::{
     ClaimPlace, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, named_value_note,
     table_note, value_note,

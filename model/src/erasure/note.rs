@@ -9,7 +9,7 @@ use crate::identities::comparable_name;
 use crate::lens::ClaimValue;
 use crate::record::{CellKey, SourceClass, TableEdition, Validity};
 use crate::timeline::PERIOD_META_KEY;
-use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, hex};
+use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, ValidTime, hex};
 use std::fmt;
 
 /// The beginning of an agent's key, which is too long for anybody to find a second key with it.
@@ -51,6 +51,16 @@ pub enum ErasureNote {
         signer: KeyStart,
         /// The beginning of the id of the ended claim.
         record: [u8; 19],
+    },
+    /// An erased claim had replaced this claim in a period, in which it therefore does not count.
+    Gap {
+        /// The beginning of the id of the replaced claim.
+        record: [u8; 13],
+        /// When it was replaced.
+        period: Validity,
+        /// The [tag](EditionId::tag) of the edition that the erased claim named. Undoing that
+        /// import closes the gap.
+        edition: Option<[u8; 4]>,
     },
     /// An import was undone when its record, or the retraction of that record, was erased.
     Undone {
@@ -109,7 +119,7 @@ pub struct ErasedFile {
     pub contents: [u8; 8],
 }
 
-/// The number of bytes in which a note stores a sequence or a time, which are below 2^53.
+/// The number of bytes in which a note stores a sequence or a time, which are below 2^54.
 const NUMBER_BYTES: usize = 7;
 
 impl KeyStart {
@@ -204,6 +214,16 @@ impl ErasureNote {
         }
     }
 
+    /// The note that an erased claim of `edition`, if it named one, had replaced the claim `record`
+    /// in `period`.
+    pub fn gap(record: RecordId, period: Validity, edition: Option<EditionId>) -> Self {
+        Self::Gap {
+            record: start_of(&record.0),
+            period,
+            edition: edition.map(|it| it.tag),
+        }
+    }
+
     /// The note that `record` stands in for a part of an edition by `signer`.
     pub fn stand_in(signer: KeyStart, record: RecordId) -> Self {
         let record = start_of(&record.0);
@@ -252,6 +272,7 @@ impl ErasureNote {
             | Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
+            | Self::Gap { .. }
             | Self::Undone { .. }
             | Self::StandIn { .. }
             | Self::Author { .. }
@@ -273,6 +294,7 @@ impl ErasureNote {
             Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
+            | Self::Gap { .. }
             | Self::Undone { .. }
             | Self::StandIn { .. }
             | Self::SupersededEpoch { .. } => tombstone.stamp,
@@ -296,6 +318,7 @@ impl ErasureNote {
             | Self::File { signer, .. } => Some(signer),
             Self::Hash(_)
             | Self::Rule(_)
+            | Self::Gap { .. }
             | Self::SupersededEpoch { .. }
             | Self::Author { .. }
             | Self::Tier { .. } => None,
@@ -398,6 +421,15 @@ impl ErasureNote {
                 let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
                 (11, [&signer.0[..], &short(file.sequence), &names].concat())
             }
+            Self::Gap {
+                record,
+                period,
+                edition,
+            } => {
+                let [from, to] = [period.from(), period.to()].map(|it| short(bound_number(it)));
+                let (kind, tag) = edition.map_or((13, [0; 4]), |tag| (14, tag));
+                (kind, [&record[..], &from, &to, &tag].concat())
+            }
         };
         let mut encoded = std::iter::once(kind).chain(fields);
         [(); 32].map(|()| encoded.next().unwrap_or(0))
@@ -464,6 +496,11 @@ impl ErasureNote {
                 record: fields.take()?,
                 class: *SourceClass::ALL.get(usize::from(u8::from_le_bytes(fields.take()?)))?,
             },
+            13 | 14 => Self::Gap {
+                record: fields.take()?,
+                period: fields.period()?,
+                edition: fields.take().filter(|_| kind == 14),
+            },
             _ => return None,
         })
     }
@@ -481,6 +518,11 @@ fn id_of(note: &[u8; 32]) -> RecordId {
     RecordId(blake3::derive_key("stemedb erasure note", note))
 }
 
+/// Counts the milliseconds of a period's bound from 1 at the earliest time. No bound is 0.
+fn bound_number(bound: Option<ValidTime>) -> u64 {
+    bound.map_or(0, |it| it.ms().abs_diff(ValidTime::MIN.ms()) + 1)
+}
+
 /// The bytes of a note that are not decoded yet.
 struct NoteFields<'a>(&'a [u8]);
 
@@ -492,6 +534,14 @@ impl NoteFields<'_> {
     fn number(&mut self) -> Option<u64> {
         let bytes = self.take::<NUMBER_BYTES>()?.into_iter().rev();
         Some(bytes.fold(0, |number, byte| number << 8 | u64::from(byte)))
+    }
+
+    fn period(&mut self) -> Option<Validity> {
+        let mut bound = || match self.number()?.checked_sub(1) {
+            Some(ms) => ValidTime::from_ms(ValidTime::MIN.ms() + ms.cast_signed()).map(Some),
+            None => Some(None),
+        };
+        Validity::new(bound()?, bound()?).ok()
     }
 
     fn edition(&mut self) -> Option<EditionId> {
@@ -510,6 +560,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
     let id = RecordId([9; 32]);
     let edition = EditionId::of(id, EditionId::SEQUENCE_MAX);
     let until = Stamp::end_of_ms(1_800_000_000_000);
+    let all_time = Validity::new(Some(ValidTime::MIN), Some(ValidTime::MAX)).unwrap();
     for note in [
         ErasureNote::Hash(id),
         ErasureNote::Rule(ErasureRule::of_subject(&subject, until)),
@@ -526,6 +577,8 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             until: until.ms(),
         },
         ErasureNote::ended_claim(key, id),
+        ErasureNote::gap(id, Validity::default(), None),
+        ErasureNote::gap(id, all_time, Some(edition)),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
         ErasureNote::superseded_epoch(id, key),

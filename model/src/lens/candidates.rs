@@ -190,6 +190,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     /// The claims accepted at or before `as_of`.
     fn accepted(&self) -> impl Iterator<Item = OrderedClaim<'c, 'a>> {
         let as_of = self.terms.as_of;
+        let (editions, moment) = (&self.context.editions, self.terms.valid_at);
         let defined = self.context.unit.as_str();
         let has_units = self.version.has(LensFeature::ValueGroups);
         let has_rows = self.version.has(LensFeature::JoinedRows)
@@ -213,6 +214,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 tie_place: TiePlace::default(),
                 ties_by_value: false,
                 holds_by_addition: false,
+                gap: editions.gap_at(claim, moment),
             })
     }
 

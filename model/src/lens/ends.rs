@@ -102,7 +102,8 @@ pub(super) fn take_yielding_to_ended<'c, 'a>(
     let mut replacing = BTreeMap::new();
     for one in claims.iter().filter(|it| it.claim.is_active()) {
         let claim = one.claim;
-        let is_replaced = replacing.get(claim.authors) > Some(&claim.timestamp);
+        let is_replaced =
+            one.gap.is_some() || replacing.get(claim.authors) > Some(&claim.timestamp);
         if claim.replaces_other_values(cardinality) && !may_give_way(claim) {
             replacing.entry(claim.authors).or_insert(claim.timestamp);
         }

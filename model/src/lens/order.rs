@@ -10,6 +10,7 @@ use super::resolution::DecidingReason;
 use super::tie_rule::TiePlace;
 use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
 use crate::comparison::Quantity;
+use crate::id::RecordId;
 use crate::record::SourceClass;
 use crate::time::Timestamp;
 use std::cmp::Ordering;
@@ -43,6 +44,8 @@ pub(super) struct OrderedClaim<'c, 'a> {
     /// Whether an addition makes the claim's value hold beside any winner. Set when the candidates
     /// are grouped.
     pub holds_by_addition: bool,
+    /// The note of an erased claim that replaces this one at the moment asked for.
+    pub gap: Option<RecordId>,
 }
 
 impl<'c> OrderedClaim<'c, '_> {

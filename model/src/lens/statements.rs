@@ -13,6 +13,8 @@
 //! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
 //! older claims of that value and no others, and are replaced by the same.
 //!
+//! A claim that has been erased goes on replacing others, in their [gaps](crate::erasure::ClaimGap).
+//!
 //! Only otherwise eligible claims are compared: a statement replaces nothing if it is retracted or
 //! not valid at `valid_at`. Nothing here weighs a claim.
 
@@ -71,11 +73,12 @@ pub(super) fn replacements(
     cardinality: Cardinality,
 ) -> Vec<Option<RecordId>> {
     if claims.len() < 2 || all_differ(claims) {
-        return vec![None; claims.len()];
+        return Vec::from_iter(claims.iter().map(|it| it.gap));
     }
     let by_author = LastWordsByAuthor::of(claims, cardinality);
     let ranked = claims.iter().enumerate();
-    let mut replaced = Vec::from_iter(ranked.map(|(rank, it)| by_author.replacement(rank, it)));
+    let replaced = ranked.map(|(rank, it)| by_author.replacement(rank, it).or(it.gap));
+    let mut replaced = Vec::from_iter(replaced);
     replace_simultaneous(claims, &mut replaced);
     replaced
 }

@@ -37,6 +37,7 @@ pub(crate) fn are_unjudged(claims: &[StoredClaim<'_>], context: &LensContext) ->
     context.retractions.is_empty()
         && context.superseded_epochs.is_empty()
         && context.editions.excluded.is_empty()
+        && context.editions.gaps.is_empty()
         && context.uncurated_decisions.is_empty()
         && context.standing.admission.is_open()
         && context.sources.values().all(|it| it.withdrawn_by.is_none())

@@ -113,6 +113,16 @@ impl Validity {
         Self::new(self.from().max(other.from()), to).ok()
     }
 
+    /// Whether the period has every moment of `other`.
+    pub fn covers(self, other: Self) -> bool {
+        self.overlap(other) == Some(other)
+    }
+
+    /// Yields the period's start and its end, as far as it has them.
+    pub fn bounds(self) -> impl Iterator<Item = ValidTime> {
+        self.from().into_iter().chain(self.to())
+    }
+
     /// The numbers `valid_from` and `valid_to` of the signed body. They may be day codes.
     pub fn signed(self) -> [Option<i64>; 2] {
         let number = |stored: i64| {
@@ -175,6 +185,19 @@ impl Validity {
 
     fn has_early_time(self) -> bool {
         has_negative([self.from, self.to])
+    }
+}
+
+/// Orders periods by their starts, and then by their ends. An absent bound comes first.
+impl Ord for Validity {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        (self.from(), self.to()).cmp(&(other.from(), other.to()))
+    }
+}
+
+impl PartialOrd for Validity {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
     }
 }
 

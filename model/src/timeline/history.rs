@@ -8,6 +8,7 @@ use super::QuestionTimeline;
 use super::live::LiveClaims;
 use crate::id::{AgentId, RecordId};
 use crate::lens::{ClaimRetraction, LensContext, StoredClaim};
+use crate::record::Validity;
 use crate::time::{Stamp, Timestamp, ValidTime};
 use std::collections::BTreeMap;
 
@@ -209,7 +210,7 @@ impl<'t> AcceptanceSweep<'t> {
         }
         moments.extend(self.successors_of(claim.id).map(|it| other(it.received_at)));
         if self.events.follows_clock {
-            let ends = claim.validity.from().into_iter().chain(claim.validity.to());
+            let ends = (self.context.editions.periods_of(claim)).flat_map(Validity::bounds);
             moments.extend(
                 ends.filter_map(|end| Stamp::new(end.ms().try_into().ok()?, 0))
                     .map(other),

@@ -15,6 +15,7 @@ mod history;
 mod joint;
 mod live;
 mod periods;
+mod replaced;
 mod rows;
 
 pub use changes::{PeriodChange, changed_periods, changed_present};
@@ -22,6 +23,7 @@ pub use held::HeldValues;
 pub use history::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
 pub use joint::choose_joint_sources;
 pub use periods::{TimelinePeriod, nearness, undated_moment};
+pub use replaced::ReplacedClaim;
 pub use rows::{HeldInPeriod, RowLayout};
 
 use crate::lens::{self, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim};

@@ -88,7 +88,8 @@ impl QuestionTimeline<'_> {
         let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)), None);
         let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
         let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
-        let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
+        let has_free_time = (all_begin || all_end) && self.context.editions.gaps.is_empty();
+        let occurs = has_free_time || self.all_time_from(None).any(|it| it.claims == claims);
         occurs.then_some(claims)
     }
 }
@@ -139,6 +140,10 @@ impl<'t> ValiditySweep<'t> {
         let mut cuts = BTreeMap::<_, ValidityCut>::new();
         let mut live = LiveClaims::none(timeline);
         for (at, claim) in timeline.upheld_claims() {
+            let periods = timeline.context.editions.periods_of(claim);
+            for bound in periods.flat_map(Validity::bounds) {
+                cuts.entry(bound).or_default();
+            }
             match claim.validity.from() {
                 Some(from) => cuts.entry(from).or_default().beginning.push(at),
                 None => live.set(at, true),

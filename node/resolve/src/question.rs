@@ -21,9 +21,9 @@ use model::lens::{
     StoredClaim, VotePoll,
 };
 use model::near::SimilarityQuery;
-use model::record::{Authors, Embedding};
+use model::record::{Authors, Embedding, Validity};
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms, choose_joint_sources};
-use model::{AgentId, Question, RecordId};
+use model::{AgentId, Question, RecordId, ValidTime};
 use plans::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion, UnlistedPast};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,9 +159,15 @@ impl<'a> LoadedQuestion<'a> {
         &self.found.question
     }
 
-    /// Whether any claim has a bounded validity period.
+    /// Whether any claim has a bounded validity period, or a gap.
     pub fn is_dated(&self) -> bool {
-        self.claims.iter().any(|claim| claim.validity.is_bounded())
+        self.bounds().next().is_some()
+    }
+
+    /// Yields the moments at which a claim's validity, or a gap in it, begins or ends.
+    pub fn bounds(&self) -> impl Iterator<Item = ValidTime> {
+        let periods = (self.claims.iter()).flat_map(|it| self.context.editions.periods_of(it));
+        periods.flat_map(Validity::bounds)
     }
 
     /// Whether only undated claims count. From lens version 7 on such a question is answered as an

@@ -87,6 +87,9 @@ impl Erasures {
             signer: KeyStart::of(*signer),
             edition: *edition,
         }));
+        for (signer, edition) in signed.iter().filter(|_| !order.dry_run) {
+            Box::pin(self.keep_effects_of_import(&view, *signer, *edition)).await?;
+        }
         let notes = notes_on_files(&view, signed).await.map_err(not_read)?;
         self.take_notes(&notes, order.dry_run).await?;
         let editions = Vec::from_iter(shares.iter().filter_map(|it| it.edition_record));

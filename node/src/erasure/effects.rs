@@ -4,14 +4,14 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
-use crate::erasure::notes::{is_imported, name_of};
+use crate::erasure::notes::{DatedNotes, is_imported, name_of};
 use crate::erasure::records::not_ready;
+use crate::erasure::replaced::{QuestionErasure, examine_page};
 use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
 use crate::read::views::imports::list_imports;
 use api::database::{
-    ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, ResolvedQuestion, StoredEnvelope,
-    ValidAt,
+    ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, StoredEnvelope, ValidAt,
 };
 use api_types::admin::RelatedClaims;
 use model::editions::{EditionId, erased_claim_note};
@@ -21,17 +21,25 @@ use model::lens::Rule;
 use model::record::{Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
+use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
-use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
 
-/// The periods of a question that are read at once.
-const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(500).unwrap();
+/// What the erasure of one claim means for the others on its question.
+struct ExaminedClaim {
+    erased: ClaimView,
+    notes: DatedNotes,
+    /// The claims that are erased with it.
+    copies: Vec<RecordId>,
+    /// The claims that have its value, and stay.
+    same_value: Vec<RecordId>,
+    /// The claims that it had replaced, and that count again.
+    not_ended: Vec<RecordId>,
+}
 
 impl Erasures {
     /// Notes what must outlast the record `id`, and erases the copies that imports have made of it.
@@ -72,11 +80,7 @@ impl Erasures {
         id: RecordId,
         claim: &Assertion,
     ) -> Result<RelatedClaims, EraseError> {
-        let read = async {
-            let answer = self.claims_beside(claim, None).await?;
-            Ok((answer, self.counting_beside(claim).await?))
-        };
-        let (answer, counting) = match Box::pin(read).await {
+        let examined = match Box::pin(self.examine_claim(id, claim)).await {
             // An erasure must not wait for another record, which may be lost for good.
             Err(error @ ReadError::Damaged { .. }) => {
                 tracing::warn!(%id, %error, "the claims beside an erased one cannot be read");
@@ -85,38 +89,29 @@ impl Erasures {
                     ..RelatedClaims::default()
                 });
             }
-            read => read.map_err(not_read)?,
+            examined => examined.map_err(not_read)?,
         };
-        let erasure = answer.as_deref();
-        let Some(erasure) = erasure.and_then(|it| ClaimErasure::of(it, id, counting)) else {
+        let Some(examined) = examined else {
             return Ok(RelatedClaims::default());
         };
-        let mut notes = erasure.notes();
-        if erasure.is_upheld_by_hand() {
-            // The lens gives one reason for each claim, and later records may have changed that.
-            let then = self.claims_beside(claim, Some(erasure.erased.received_at));
-            let then = then.await.map_err(not_read)?;
-            notes.extend(then.iter().flat_map(|it| erasure.ended_claims(it)));
-        }
-        let revived = erasure.not_ended_by(&notes).into_iter().take(NAMED_MAX);
-        let may_count_again = revived.map(|it| it.id.to_string()).collect();
-        Box::pin(self.note_all(notes)).await?;
+        Box::pin(self.note_all(examined.notes)).await?;
         if is_imported(claim) {
-            Box::pin(self.note_value(claim, erasure.erased)).await?;
+            Box::pin(self.note_value(claim, &examined.erased)).await?;
         } else if self.has_rules() {
             // The cluster itself has the claim's tombstone, so this takes no room for orders.
             let note = ErasureNote::Hash(claim_note(id));
             self.spread(&BTreeSet::from([note])).await?;
         }
-        for copy in erasure.copies() {
-            Box::pin(self.erase_embeddings(copy.id)).await?;
-            self.order(copy.id).await?;
+        for copy in &examined.copies {
+            Box::pin(self.erase_embeddings(*copy)).await?;
+            self.order(*copy).await?;
         }
-        let same_value = erasure.same_value().filter(|it| !erasure.is_copy(it));
+        let named =
+            |ids: &[RecordId], most| ids.iter().take(most).map(RecordId::to_string).collect();
         Ok(RelatedClaims {
-            also_erased: erasure.copies().map(|it| it.id.to_string()).collect(),
-            same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
-            may_count_again,
+            also_erased: named(&examined.copies, usize::MAX),
+            same_value: named(&examined.same_value, NAMED_MAX),
+            may_count_again: named(&examined.not_ended, NAMED_MAX),
             are_unread: false,
         })
     }
@@ -138,41 +133,27 @@ impl Erasures {
         Ok(())
     }
 
-    /// Reads all claims on the question of `claim`, with the lens's verdict on each.
-    async fn claims_beside(
+    /// Reads all claims on the question of `claim`, whose id is `id`. Returns `None` if it is not
+    /// among them.
+    async fn examine_claim(
         &self,
+        id: RecordId,
         claim: &Assertion,
-        as_of: Option<Stamp>,
-    ) -> Result<Option<Arc<ResolvedQuestion>>, ReadError> {
-        let plan = QueryPlan {
-            as_of,
-            ..plan_beside(claim, ValidAt::Any)
+    ) -> Result<Option<ExaminedClaim>, ReadError> {
+        let question = Question {
+            subject: claim.subject.clone(),
+            predicate: claim.predicate.clone(),
         };
-        let view = ReadView::at_present(&self.gatherer).await?;
-        let mut page = view.query(&plan).await?;
-        match page.damaged.pop() {
-            Some(damaged) => Err(ContextError::Damaged(damaged.position).into()),
-            None => Ok(page.answers.pop()),
-        }
-    }
-
-    /// Reads the ids of the claims on the question of `claim` that count in any period.
-    async fn counting_beside(&self, claim: &Assertion) -> Result<BTreeSet<RecordId>, ReadError> {
         let mut plan = QueryPlan {
-            limit: PAGE_PERIODS,
-            ..plan_beside(claim, ValidAt::Each)
+            valid_at: ValidAt::Any,
+            reads_past: true,
+            ..QueryPlan::about(question, Rule::None.into())
         };
+        plan.selection.follow_aliases = true;
         let view = ReadView::at_present(&self.gatherer).await?;
-        let mut counting = BTreeSet::new();
-        loop {
-            let page = view.query(&plan).await?;
-            let candidates = page.answers.iter().flat_map(|it| it.candidates());
-            counting.extend(candidates.map(|it| it.id));
-            plan.first_period = page.next_period;
-            if plan.first_period.is_none() {
-                return Ok(counting);
-            }
-        }
+        let examine = move |question: &LoadedQuestion<'_>| ExaminedClaim::of(question, id);
+        let examined = examine_page(&view, plan, examine).await?.results.pop();
+        Ok(examined.transpose()?.flatten())
     }
 
     /// Notes who has withdrawn or superseded the source or epoch `id`, and which epochs it has
@@ -220,18 +201,23 @@ impl Erasures {
     }
 }
 
-fn plan_beside(claim: &Assertion, valid_at: ValidAt) -> QueryPlan {
-    let question = Question {
-        subject: claim.subject.clone(),
-        predicate: claim.predicate.clone(),
-    };
-    let mut plan = QueryPlan {
-        valid_at,
-        reads_past: true,
-        ..QueryPlan::about(question, Rule::None.into())
-    };
-    plan.selection.follow_aliases = true;
-    plan
+impl ExaminedClaim {
+    fn of(question: &LoadedQuestion<'_>, id: RecordId) -> Option<Self> {
+        let claims = question.views(0..question.claims.len());
+        let erasure = ClaimErasure::of(&claims, id)?;
+        let (copies, same_value): (Vec<_>, Vec<_>) =
+            erasure.same_value().partition(|it| erasure.is_copy(it));
+        let copies = Vec::from_iter(copies.iter().map(|it| it.id));
+        let going = BTreeSet::from_iter(copies.iter().chain([&id]));
+        let effects = QuestionErasure::of(question, &claims, |it| going.contains(&it.id));
+        Some(Self {
+            erased: erasure.erased.clone(),
+            notes: effects.notes(),
+            not_ended: effects.not_ended(),
+            same_value: same_value.iter().map(|it| it.id).collect(),
+            copies,
+        })
+    }
 }
 
 /// The notes that say who has signed the source or epoch `id`, as far as that decides whether it

@@ -68,14 +68,21 @@ impl Erasures {
     /// Like [`Self::note_since`] for each note. More than a few are left to anti-entropy.
     pub(super) async fn note_all(&self, mut notes: DatedNotes) -> Result<(), EraseError> {
         self.notes(|known| notes.retain(|it, _| !known.all().contains(it)));
-        let are_many = notes.len() > ORDERED_NOTES_MAX && self.has_rules();
-        if let Some((last, _)) = notes.last_key_value().filter(|_| are_many) {
-            self.spread_dated(&notes).await?;
-            self.until_noted(*last).await;
-            return Ok(());
+        if notes.len() > ORDERED_NOTES_MAX && self.has_rules() {
+            return self.note_together(notes).await;
         }
         for (note, since) in notes {
             self.note_since(note, since).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores any number of notes without the control plane, and waits briefly for anti-entropy.
+    pub(super) async fn note_together(&self, mut notes: DatedNotes) -> Result<(), EraseError> {
+        self.notes(|known| notes.retain(|it, _| !known.all().contains(it)));
+        if let Some((last, _)) = notes.last_key_value() {
+            self.spread_dated(&notes).await?;
+            self.until_noted(*last).await;
         }
         Ok(())
     }

@@ -78,6 +78,8 @@ fn all_reads_agree_after_the_histories_of_fixed_faults() {
         "ours/endingvalue/1 ours/wait/1",
         // The value that an erased one had replaced counted again.
         "ours/import/1 ours/importsecret/1 ours/erasesecret/1",
+        // So did a claim by hand that an erased import had replaced, and had not listed.
+        "ours/key_link/635 ours/epoch/748 ours/importsecret/295 ours/eraseimport/343",
     ] {
         must_hold(ON_ONE_NODE, &history::parse(printed));
     }

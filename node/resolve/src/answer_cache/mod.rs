@@ -126,11 +126,8 @@ fn time_of(claims: &[ClaimView], now: Stamp) -> Stamp {
 }
 
 /// Returns the first time after `now` at which a claim's validity begins or ends.
-fn next_change(claims: &[ClaimView], now: Stamp) -> Option<Timestamp> {
-    let validity = claims.iter().map(|claim| claim.assertion.validity);
-    validity
-        .flat_map(|validity| [validity.from(), validity.to()])
-        .flatten()
+fn next_change(question: &LoadedQuestion<'_>, now: Stamp) -> Option<Timestamp> {
+    (question.bounds())
         .filter_map(|moment| Timestamp::from_ms(moment.ms().try_into().ok()?))
         .filter(|moment| moment.ms() > now.ms())
         .min()
@@ -271,11 +268,12 @@ impl AnswerCache {
             as_of: request.as_of,
             ..plan.terms(time)
         };
-        let answer = match LoadedQuestion::load(plan, terms, &found, &mut claim_context) {
-            Ok(Some(loaded)) => Arc::new(loaded.answer(&claim_context)),
+        let loaded = match LoadedQuestion::load(plan, terms, &found, &mut claim_context) {
+            Ok(Some(loaded)) => loaded,
             Ok(None) | Err(ContextError::Damaged(_)) => return Ok(CacheableAnswer::Nothing),
             Err(ContextError::Read(error)) => return Err(error),
         };
+        let answer = Arc::new(loaded.answer(&claim_context));
         if claim_context.lasts()
             && answer.claims.len() <= CLAIMS_MAX
             && let Some((_, watch)) = watched
@@ -286,7 +284,7 @@ impl AnswerCache {
                 answer: Arc::clone(&answer),
                 standing,
                 watch,
-                until: next_change(&answer.claims, time),
+                until: next_change(&loaded, time),
                 aliases: joined.map(|joined| AliasBasis::of(joined, &found)),
             };
             self.lock().keep(key.clone(), view, bytes);

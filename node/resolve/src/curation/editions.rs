@@ -82,10 +82,38 @@ impl EditionLookup {
                 *since = lineage.notes.changed_at(Stamp::MAX).max(*since);
             }
         }
+        self.find_gaps(view, question)?;
         self.since = self.since.max(question.effects.since);
         if version.has(LensFeature::Confirmations) && self.may_have(view, ALL_EDITIONS)? {
             self.confirm(view, question, records)?;
         }
+        Ok(())
+    }
+
+    /// Finds the periods in which erased claims had replaced those of `question`.
+    fn find_gaps(
+        &mut self,
+        view: GlobalView<'_>,
+        question: &mut EditedQuestion<'_, '_>,
+    ) -> Result<(), ContextError> {
+        let noted = view.reader.erasure_notes(|notes| {
+            let gaps = (question.claims.iter()).flat_map(|claim| {
+                let own = notes.gaps_in(claim.id).iter();
+                own.map(move |gap| (*gap, claim.id, claim.authors))
+            });
+            Vec::from_iter(gaps.filter(|(gap, ..)| gap.since <= view.as_of))
+        });
+        let effects = &mut question.effects;
+        for (gap, claim, authors) in noted {
+            effects.since = effects.since.max(gap.since);
+            if let (Some(tag), [source]) = (gap.edition, authors)
+                && self.with(view, source.into(), |it| it.is_taken_back(tag))?
+            {
+                continue;
+            }
+            effects.gaps.entry(claim).or_default().push(gap);
+        }
+        (effects.gaps.values_mut()).for_each(|gaps| gaps.sort_unstable());
         Ok(())
     }
 

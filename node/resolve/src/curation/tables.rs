@@ -91,7 +91,7 @@ pub fn notes_on_file(
 ) -> Result<Vec<ErasureNote>, ContextError> {
     let author = view.standing.identities.identity(signer);
     let lineage = &EditionLookup::default().of(view, author)?.lineage;
-    let Some(own) = lineage.editions().find(|it| it.id() == edition) else {
+    let Some(own) = lineage.edition(edition) else {
         return Ok(Vec::new());
     };
     let last = lineage.editions().rev().find(|it| it.table == own.table);

@@ -99,7 +99,7 @@ impl StepWriter<'_> {
             .body()
             .kind_word()
             .is_some_and(|it| history.contains(&it));
-        self.revives_nothing = is_history || mark_of(record).is_some();
+        self.revives_nothing = is_history || claim.is_some();
     }
 }
 

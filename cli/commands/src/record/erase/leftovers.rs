@@ -99,8 +99,8 @@ pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Opti
     })
 }
 
-/// Names the other claims that have the value of an erased one.
-pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
+/// Names the other claims that have the value of an erased one, and those that count again.
+pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
     let list =
         |ids: &[String]| String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))));
     let note = |ids: &[String], fate: &str| {

@@ -278,7 +278,7 @@ impl EraseCommand {
         console: &mut CommandConsole<'_>,
     ) -> std::io::Result<()> {
         let status = answer.status.replace('_', " ");
-        let related = leftovers::same_value_notes(&answer.related);
+        let related = leftovers::related_notes(&answer.related);
         let answer = &answer.report;
         if self.id.is_none() {
             let at_least = if answer.has_more_records {

@@ -312,12 +312,10 @@ impl<'a> RowMaker<'a> {
             self.task.plan.terms.valid_at,
             ValidAt::AsOf | ValidAt::Latest
         );
-        let claims = questions
+        let coming = questions
             .filter(|_| follows_clock)
-            .flat_map(|it| &it.claims);
-        let ends = claims.flat_map(|it| [it.validity.from(), it.validity.to()]);
-        let coming = ends
-            .filter_map(|end| u64::try_from(end?.ms()).ok())
+            .flat_map(LoadedQuestion::bounds)
+            .filter_map(|end| u64::try_from(end.ms()).ok())
             .filter(|ms| *ms > now_ms);
         let fading = (!self.context.lasts()).then_some(now_ms);
         self.stretch.expires_ms = coming.chain(fading).chain(self.stretch.expires_ms).min();
