@@ -10,7 +10,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import nodeTest from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { AgentKey, embeddingService, localZone, Memory, sign } from "./stemedb.js";
+import { AgentKey, embeddingService, localZone, Memory, sign, verify } from "./stemedb.js";
 
 const { STEMEDB } = process.env;
 const test = (name, body) => nodeTest(name, { skip: !STEMEDB, timeout: 300_000 }, body);
@@ -579,6 +579,20 @@ test("a claim that is not indexed is sent to no model", async (context) => {
   assert.deepEqual(service.texts, ["hello", "a://1 is open"]);
 });
 
+test("every record that imports store can be verified", async (context) => {
+  const { url, folder } = await startNode(context);
+  const run = (line) =>
+    execFileSync(STEMEDB, `${line} --url ${url}`.split(" "), { cwd: folder, stdio: "pipe" });
+  for (const [phone, flags] of [["a", ""], ["b", ""], ["c", " --add"]]) {
+    writeFileSync(`${folder}/staff.csv`, `id,phone\nada,${phone}\n`);
+    run(`import staff.csv --subject p://{id} --header 1 --source Shop --key-dir keys${flags}`);
+  }
+  const lines = String(run("record export")).trim().split("\n");
+  assert.ok(lines.some((line) => line.includes('"replaced"')));
+  assert.ok(lines.some((line) => line.includes('"keeping":"added"')));
+  for (const line of lines) await verify(line);
+});
+
 test("a zone without a name keeps its summer time", (context) => {
   const { TZ } = process.env;
   context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
@@ -631,12 +645,12 @@ test("a copied zone file keeps the summer time of its past", async (context) => 
     writeFileSync(`${folder}/${place}`, readFileSync(`/usr/share/zoneinfo/${zone}`));
     process.env.TZ = `${folder}/${place}`;
     const bob = new Memory(url, key);
-    await bob.say(`a://${place}`, "bound", "in", { valid_from: `${day}T00:00` });
-    await bob.say(`a://${place}`, "named", "in", { period: `since ${day}` });
-    for (const predicate of ["bound", "named"]) {
-      const { winner } = await bob.ask(`a://${place}`, predicate, { valid_at: "2050-01-01" });
-      assert.equal(winner.valid_from, Date.parse(`${day}T00:00${offset}`), `${zone} ${predicate}`);
-    }
+    await bob.say(`a://${place}`, "is", "in", { valid_from: `${day}T00:00` });
+    const { winner } = await bob.ask(`a://${place}`, "is", { valid_at: "2050-01-01" });
+    assert.equal(winner.valid_from, Date.parse(`${day}T00:00${offset}`), zone);
+    // The node gets the name of a zone with the same past.
+    const named = { timeZone: localZone().split(",")[0], timeZoneName: "longOffset" };
+    assert.ok(new Date(day).toLocaleString("en", named).endsWith(offset), zone);
   }
 });
 

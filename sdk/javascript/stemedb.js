@@ -2009,7 +2009,7 @@ const KINDS = {
     "date?": COUNT,
     "source_hash?": ID,
     "adopts_until?": COUNT,
-    keeping: word("listed", "scope"),
+    keeping: word("listed", "scope", "added"),
     pruning: word("listed", "scope", "prefixes"),
     contents: BRIEF,
     signed: COUNT,
@@ -2021,6 +2021,8 @@ const KINDS = {
     "kept?": list(BRIEF, Infinity),
     "lacking?": list(BRIEF, Infinity),
     "ended?": list(BRIEF, Infinity),
+    "replacing?": word("listed"),
+    "replaced?": list(BRIEF, Infinity),
   },
   imported_records: {
     import: ID,
