@@ -175,6 +175,24 @@ fn a_value_that_an_ended_one_had_hidden_stays_hidden() {
 }
 
 #[test]
+fn a_file_that_adds_a_stored_value_replaces_nothing_once_that_value_is_undone() {
+    let node = NodeFolder::start();
+    import(&node, "ada,first", "");
+    import(&node, "ada,second", "");
+    for other in ["bob", "cy"] {
+        let said = import(&node, &format!("ada,second {other},b"), "--add");
+        assert!(said.contains("1 existing"), "{said}");
+    }
+    assert_eq!(table(&node), "ada,second bob,b cy,b");
+    node.run("import --undo staff-2");
+    let shown = table(&node);
+    assert!(
+        shown.contains("first") && shown.contains("second"),
+        "{shown}"
+    );
+}
+
+#[test]
 fn an_erased_import_with_periods_still_ends_the_values_without_one() {
     let node = NodeFolder::start();
     import(&node, "ada,old bob,b", "");

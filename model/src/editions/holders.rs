@@ -16,7 +16,7 @@ use super::lineage::{CellList, CellMention, CompleteEdition, ScopeEffect};
 use super::{ClaimRole, EditionId, EditionLineage, EditionMark, cell_of};
 use crate::erasure::{ClaimPlace, SourceNotes};
 use crate::lens::{StoredClaim, clamped};
-use crate::record::{ArchivedAssertion, CellKey, ClaimCell, PrunedCells};
+use crate::record::{ArchivedAssertion, CellKey, ClaimCell, KeptCells, PrunedCells};
 use crate::{RecordId, Timestamp};
 use std::collections::BTreeSet;
 
@@ -241,15 +241,19 @@ impl<'s> SourceEditions<'s> {
     pub(super) fn state_of(&mut self, cell: CellClaims<'_, 's, '_>) -> CellState<'s> {
         let mut state = CellState::default();
         let mut signers = cell.signers();
+        // A signer that has been found, and has not had its turn.
+        let mut waiting = None;
         let mut before = None;
         // An edition that has signed in the cell and does not stand there must not keep it either.
         let mut skipped = Vec::new();
         loop {
-            let signer = signers.find(|(mark, own)| {
-                let own = cell.claims.get(own.clone()).unwrap_or_default();
-                let stands = self.stands(mark.edition, own);
-                skipped.extend((!stands).then_some(mark.edition));
-                stands
+            let signer = waiting.take().or_else(|| {
+                signers.find(|(mark, own)| {
+                    let own = cell.claims.get(own.clone()).unwrap_or_default();
+                    let stands = self.stands(mark.edition, own);
+                    skipped.extend((!stands).then_some(mark.edition));
+                    stands
+                })
             });
             let mut range = EditionRange {
                 after: signer.as_ref().map(|(mark, _)| mark.edition),
@@ -266,11 +270,17 @@ impl<'s> SourceEditions<'s> {
                 break;
             }
             if let Some((keeper, kept)) = keeper {
-                if !state.hold_loose_after(cell, Some(keeper), &kept) {
-                    state.hold(keeper.id, Some(keeper), None);
-                    state.held.extend(kept);
+                if state.hold_loose_after(cell, Some(keeper), &kept) {
+                    break;
                 }
-                break;
+                let adds = self.adds_to_others(keeper, cell, &kept);
+                state.hold(keeper.id, Some(keeper), adds.then_some(ClaimRole::Adds));
+                state.held.extend(kept);
+                if !adds {
+                    break;
+                }
+                (waiting, before) = (signer, Some(keeper.id));
+                continue;
             }
             let Some((mark, own)) = signer else {
                 // An addition joins the latest loose statement, and leaves the others alone.
@@ -298,6 +308,23 @@ impl<'s> SourceEditions<'s> {
         }
         cell.drop_repeated(&mut state.held);
         state
+    }
+
+    /// Whether `keeper` adds the claims that it has `kept` to others of the cell. That shows only
+    /// once the claims no longer replace those others, as after an undo.
+    fn adds_to_others(
+        &mut self,
+        keeper: &CompleteEdition,
+        cell: CellClaims<'_, 's, '_>,
+        kept: &[usize],
+    ) -> bool {
+        if keeper.edition.keeping != KeptCells::Added || kept.len() == cell.claims.len() {
+            return false;
+        }
+        let kept = kept.iter().filter_map(|at| cell.claims.get(*at));
+        !kept
+            .filter(|it| !it.is_added())
+            .any(|own| (own.edition()).is_none_or(|id| self.stands(id, std::slice::from_ref(own))))
     }
 
     /// The latest edition in force that keeps the cell, with the claims that it keeps.
@@ -521,6 +548,7 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
     /// Sorts `held`, and removes each claim whose value a later edition has added again.
     fn drop_repeated(self, held: &mut Vec<usize>) {
         held.sort_unstable();
+        held.dedup();
         let edition = |at: &usize| self.claims.get(*at).and_then(SourceClaim::edition);
         if held.first().map(edition) == held.last().map(edition) {
             return;

@@ -95,6 +95,9 @@ crate::named_enum! {
         Listed = "listed",
         /// Also all cells of the table that lie in the edition's scope and are not lacking.
         Scope = "scope",
+        /// The listed cells, whose claims the file adds to the source's earlier ones (`--add`).
+        /// From format version 5 on.
+        Added = "added",
     }
 }
 
@@ -258,6 +261,7 @@ impl OpaqueKind for TableEdition {
     fn is_well_formed(&self) -> bool {
         (1..=self.parts).contains(&self.part)
             && self.parts <= Self::PARTS_MAX
+            && (self.keeping != KeptCells::Added || self.lists.replaced.is_some())
             && self.prefixes.len() <= Self::PREFIXES_MAX
             && !self.table.as_str().is_empty()
             && self.sequence <= EditionId::SEQUENCE_MAX

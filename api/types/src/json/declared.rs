@@ -200,7 +200,7 @@ pub(super) const FOLLOWS: &str = "an edition with a smaller sequence, like `17.3
 const HEX_16: &str = "16 lower-case hex digits";
 pub(super) const IDS: &str = "1 to 1,000 distinct record ids in all, in ascending order";
 pub(super) const JOINED: &str = "a count for each file";
-pub(super) const KEEPING: &str = "`listed` or `scope`";
+pub(super) const KEEPING: &str = "`listed`, `scope` or `added`";
 const LENSES: &str = "a lens that picks a winner, such as `recency`";
 pub(super) const LIFECYCLES: &str =
     "one of `proposed`, `under_review`, `approved`, `deprecated`, `rejected`";

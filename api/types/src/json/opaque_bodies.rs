@@ -10,9 +10,9 @@ use model::comparison::ValueComparison;
 use model::lens::PredicatePolicy;
 use model::record::{
     Authors, Brief, DistinctNames, DistinctPredicates, DistinctSubjects, Edition, EditionDating,
-    EditionLists, Embedding, Import, ImportedRecords, KeyChange, KeyLink, LearnedRun, MergeAliases,
-    MergeRun, MergeStart, OpaqueKind as _, Predicate, PredicateAlias, PredicateDefinition,
-    PredicateRule, RuleTerms, Subject, TableEdition,
+    EditionLists, Embedding, Import, ImportedRecords, KeptCells, KeyChange, KeyLink, LearnedRun,
+    MergeAliases, MergeRun, MergeStart, OpaqueKind as _, Predicate, PredicateAlias,
+    PredicateDefinition, PredicateRule, RuleTerms, Subject, TableEdition,
 };
 use model::{Alias, InputRefusal, RefusalCode, Timestamp};
 
@@ -252,6 +252,8 @@ impl RecordFields {
             Err(wrong("prefixes", PREFIXES))
         } else if (edition.follows).is_some_and(|it| it.sequence >= edition.sequence) {
             Err(wrong("follows", FOLLOWS))
+        } else if edition.keeping == KeptCells::Added && edition.lists.replaced.is_none() {
+            Err(wrong("replacing", "`listed`, if `keeping` is `added`"))
         } else {
             Err(wrong("part", PART))
         }

@@ -78,6 +78,11 @@ impl ComparedFile {
                 && source.extent.is_compared
                 && self.end != ListingEnd::Refused
                 && terms.were_all_taken;
+            let keeping = match keeps_scope {
+                true => KeptCells::Scope,
+                false if self.options.add && lists_replaced => KeptCells::Added,
+                false => KeptCells::Listed,
+            };
             let (share, beginning) = shares.begin(identity)?;
             beginning.into_iter().try_for_each(&mut send)?;
             let Some(import) = share.import else {
@@ -95,11 +100,7 @@ impl ComparedFile {
                     dating: source.extent.dating(),
                     source_hash: source.named_source(terms),
                     adopts_until: source.loose_until,
-                    keeping: if keeps_scope {
-                        KeptCells::Scope
-                    } else {
-                        KeptCells::Listed
-                    },
+                    keeping,
                     pruning,
                     contents: source.extent.contents(),
                     signed: share.signed,
