@@ -77,7 +77,7 @@ fn javascript_signs_as_a_node_does_and_speaks_to_one() {
     };
     let said = String::from_utf8_lossy(&tested.stdout);
     assert!(tested.status.success(), "{said}");
-    assert!(said.contains("# pass 53"), "{said}");
+    assert!(said.contains("# pass 55"), "{said}");
 }
 
 #[test]

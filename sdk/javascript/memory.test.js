@@ -600,6 +600,10 @@ test("a zone without a name keeps its summer time", (context) => {
   assert.match(localZone(), /^CET-1CEST;M3.5.0;M10.5.0.3,/);
   process.env.TZ = "CET-1CEST";
   assert.match(localZone(), /^CET-1CEST;M3.2.0;M11.1.0,/);
+  process.env.TZ = "<+01>-1<+02>";
+  assert.match(localZone(), /;M3.2.0;M11.1.0,/);
+  process.env.TZ = "ist-05:30:00";
+  assert.match(localZone(), /^\+05:30,/);
   process.env.TZ = "EST5EDT";
   assert.doesNotMatch(localZone(), /;/);
   process.env.TZ = "<+0530>-5:30";
@@ -623,8 +627,11 @@ test("today begins when a rule's clocks say so", async (context) => {
   }
   process.env.TZ = rules[0];
   const bob = new Memory(url, key);
-  await bob.say("a://time", "is", "in", { valid_from: "2020-07-15T10:00" });
-  assert.equal((await bob.ask("a://time", "is")).winner.valid_from, Date.UTC(2020, 6, 15, 8));
+  const spellings = ["2020-07-15T10:00", "2020/07/15 10:0:0", "July 15, 2020 10:00"];
+  for (const time of [...spellings, "2020-07-15T08:00Z", "2020-07-15 05:00-03:00"]) {
+    await bob.say("a://time", time, "in", { valid_from: time });
+    assert.equal((await bob.ask("a://time", time)).winner.valid_from, Date.UTC(2020, 6, 15, 8));
+  }
   await bob.say("a://year", "is", "in", { period: 2020 });
   assert.equal((await bob.ask("a://year", "is", { valid_at: "2020-06-01" })).value, "in");
 });

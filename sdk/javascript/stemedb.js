@@ -1579,11 +1579,17 @@ function queryOf(terms) {
   return query;
 }
 
+/** The abbreviation in a POSIX rule, such as `CET` or `<+03>`. */
+const ZONE_WORD = "(?:[A-Za-z]{3,}|<[^>]+>)";
+
 /** A POSIX rule with summer time: its two offsets, and the day and time of both changes. */
 const SUMMER_RULE = new RegExp(
-  `^(?:[A-Z]+|<.+?>)([-+:\\d]+)(?:[A-Z]+|<.+?>)([-+:\\d]*)` +
+  `^${ZONE_WORD}([-+:\\d]+)${ZONE_WORD}([-+:\\d]*)` +
     ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
+
+/** A time that names its zone, or an ISO date, which `Date` reads in UTC. */
+const ZONED_TIME = /^[-+]?\d{4,}(-\d\d){0,2}$|\dz|\b(z|utc?|gmt|[ecmp][sd]t)\b|:\d[\d.]* *[-+]\d/i;
 
 /** @typedef {(ms: number) => number} ZoneClock how far a zone is ahead of UTC at a time */
 /** @typedef {{ name: string, aheadMs: ZoneClock }} UnnamedZone with its name for requests */
@@ -1619,31 +1625,36 @@ function unnamedZone() {
   if (Deno || !process) return undefined;
   const setting = process.env?.TZ?.replace(/^:/, "");
   if (knownZone && knownZone.setting === setting) return knownZone.zone;
+  const path = setting ?? "/etc/localtime";
   let zone;
   try {
-    const path = setting ?? "/etc/localtime";
-    if (path.startsWith("/")) {
-      const files = process.getBuiltinModule("fs");
-      const isNamed = !setting && zoneName() && files.lstatSync(path).isSymbolicLink();
-      if (!isNamed) zone = zoneOfFile(files.readFileSync(path));
-    } else if (!zoneName()?.includes("/")) {
-      // Some names, such as `EST5EDT`, only look like a rule.
-      zone = zoneOfRule(path);
-    }
-  } catch {
-    // Without a readable file, `Date` knows best.
+    // Some names, such as `EST5EDT`, only look like a rule.
+    if (!path.startsWith("/")) zone = isZoneName(path) ? undefined : zoneOfRule(path);
+    else zone = zoneOfFile(process.getBuiltinModule("fs").readFileSync(path));
+  } catch (error) {
+    // A system need not have the file, and Node.js before 20.16 cannot read it here.
+    if (setting) process.emitWarning?.(`the time zone in TZ cannot be read: ${causeOf(error)}`);
   }
   knownZone = { setting, zone };
   return zone;
 }
 
+/** @param {string} timeZone */
+function isZoneName(timeZone) {
+  try {
+    return Boolean(new Intl.DateTimeFormat("en", { timeZone }));
+  } catch {
+    return false;
+  }
+}
+
 /** @param {string} rule @returns {UnnamedZone | undefined} */
 function zoneOfRule(rule) {
   // A rule without summer time is an offset, which counts westwards.
-  const [, offset] = /^(?:[A-Z]{3,}|<[^>]+>)([+-]?\d\d?(?::\d\d)?)$/.exec(rule) ?? [];
+  const [, offset] = new RegExp(`^${ZONE_WORD}([+-]?\\d\\d?(?::\\d\\d)*)$`).exec(rule) ?? [];
   if (offset) return { name: offsetText(-clockMs(offset)), aheadMs: () => -clockMs(offset) };
   // Like the C library, take the days of the United States for a summer time that names none.
-  const isBare = /^[A-Z]{3,}[-+:\d]+[A-Z]{3,}[-+:\d]*$/.test(rule);
+  const isBare = new RegExp(`^${ZONE_WORD}[-+:\\d]+${ZONE_WORD}[-+:\\d]*$`).test(rule);
   const name = (isBare ? `${rule},M3.2.0,M11.1.0` : rule).replaceAll(",", ";");
   if (!/^[ -~]+$/.test(name) || !SUMMER_RULE.test(name)) return undefined;
   /** @type {ZoneClock} */
@@ -1673,7 +1684,8 @@ function ruleChanges(rule, year) {
 function zoneOfFile(file) {
   const { firstAheadMs, changes, rule } = parseZoneFile(file);
   const [later, last] = [zoneOfRule(rule), changes.at(-1)];
-  if (!last) return later;
+  // `Date` is right in UTC, unless it has taken the zone from the name of a link.
+  if (!last) return later?.name === "+00:00" && zoneName() === "UTC" ? undefined : later;
   /** @type {ZoneClock} */
   const aheadMs = (ms) => {
     if (later && ms >= last.ms) return later.aheadMs(ms);
@@ -1707,7 +1719,8 @@ function parseZoneFile(file) {
     ms: Number(view.getBigInt64(timesAt + 8 * place)) * 1000,
     aheadMs: aheadMsOf(view.getUint8(timesAt + 8 * length + place)),
   }));
-  const rule = new TextDecoder("latin1").decode(file).split("\n").at(-2) ?? "";
+  const [, rule] = /\n([ -~]*)\n$/.exec(new TextDecoder("latin1").decode(file)) ?? [];
+  if (rule === undefined) throw new Error("it is no zone file of version 2 or later");
   return { firstAheadMs, changes, rule };
 }
 
@@ -1718,19 +1731,24 @@ function nameLike(aheadMs, times) {
   const yearMs = 366 * DAY_MS;
   const tried = times.flatMap((ms) => [ms, ms - 1000])
     .filter((ms) => ms > 0 && ms < Date.now() + yearMs).sort((one, other) => other - one);
-  let formats = Intl.supportedValuesOf("timeZone").map((timeZone) =>
-    new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" })
-  );
+  const formatIn = (/** @type {string | undefined} */ timeZone) =>
+    new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" });
+  const agrees = (/** @type {Intl.DateTimeFormat} */ format, /** @type {number} */ ms) =>
+    clockMs(format.format(ms).split("GMT")[1] || "0") === aheadMs(ms);
+  const agreement = (/** @type {Intl.DateTimeFormat} */ format) =>
+    tried.filter((ms) => agrees(format, ms)).length;
+  // Node.js may know the zone, or have guessed another one from its abbreviation.
+  const ownAgreement = isZoneName(zoneName() ?? "") ? agreement(formatIn(zoneName())) : 0;
+  if (ownAgreement === tried.length) return zoneName();
+  let formats = Intl.supportedValuesOf("timeZone").map(formatIn);
   for (const ms of tried) {
-    const agreeing = formats.filter((format) =>
-      clockMs(format.format(ms).split("GMT")[1] || "0") === aheadMs(ms)
-    );
-    if (agreeing.length) formats = agreeing;
-    else if (ms > Date.now() - yearMs) return undefined;
-    else break;
+    const agreeing = formats.filter((format) => agrees(format, ms));
+    if (agreeing.length || ms > Date.now() - yearMs) formats = agreeing;
+    if (!agreeing.length) break;
   }
-  const names = formats.map((format) => format.resolvedOptions().timeZone);
-  return names.includes(zoneName()) ? zoneName() : names[0];
+  // A file may be newer than the zones that Node.js has.
+  const rivalAgreement = formats.length ? agreement(formats[0]) : 0.9 * tried.length;
+  return ownAgreement >= rivalAgreement ? zoneName() : formats[0]?.resolvedOptions().timeZone;
 }
 
 /** Milliseconds since the Unix epoch. A word such as `today` means that day's local start.
@@ -1739,12 +1757,13 @@ function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
   const zone = unnamedZone();
-  const isLocal = zone && /^\d{4}-\d\d-\d\d[T ]\d\d:[\d:.]+$/.test(String(time));
+  const isLocal = zone && typeof time === "string" && place < 0 && !ZONED_TIME.test(time);
   if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zone?.aheadMs ?? namedClock;
   const onClocks = isLocal
-    ? Date.parse(`${String(time).replace(" ", "T")}Z`)
+    ? Date.parse(time + (/\dT\d/i.test(time) ? "Z" : " UTC"))
     : (Math.floor((Date.now() + aheadMs(Date.now())) / DAY_MS) + place - 1) * DAY_MS;
+  if (Number.isNaN(onClocks)) return NaN;
   // A time that the clocks skip or repeat is read with the offset from before their change.
   const [before, after] = [onClocks - DAY_MS, onClocks + DAY_MS].map(aheadMs);
   const fits = (/** @type {number} */ ahead) => aheadMs(onClocks - ahead) === ahead;
@@ -1753,8 +1772,8 @@ function msOf(time) {
 
 /** The milliseconds of a time like `-3:30`. @param {string} time */
 function clockMs(time) {
-  const [hours, minutes = 0] = time.split(":").map((part) => Math.abs(Number(part)));
-  return (time.startsWith("-") ? -1 : 1) * (hours * 60 + minutes) * 60_000;
+  const [hours, minutes = 0, seconds = 0] = time.split(":").map((part) => Math.abs(Number(part)));
+  return (time.startsWith("-") ? -1 : 1) * ((hours * 60 + minutes) * 60 + seconds) * 1000;
 }
 
 /** The start of a rule's day, such as `M3.5.0` for the last Sunday in March. `J60` is the

@@ -58,13 +58,19 @@ impl UserZone {
     }
 
     /// The name for requests of a zone that has none, given as a copy of its file: the zone whose
-    /// clocks have agreed with it for the longest time. `None` if none agrees around `now`.
+    /// clocks have agreed with it for the longest time, or else its rule for the present.
     pub fn name_of_file(tzif: &[u8], now: Timestamp) -> Option<String> {
-        Self::name_like(&TimeZone::tzif("", tzif).ok()?, now)
+        let rules = TimeZone::tzif("", tzif).ok()?;
+        let last_line = tzif.rsplit(|it| *it == b'\n').nth(1);
+        let offset = || now.to_zoned(rules.clone()).strftime("%:z").to_string();
+        let name = Self::name_like(&rules, now)
+            .or_else(|| Self::name_of_rule(std::str::from_utf8(last_line?).ok()?));
+        Some(name.unwrap_or_else(offset))
     }
 
-    /// Like [`Self::name_of_file`], for rules that are loaded.
-    pub fn name_like(rules: &TimeZone, now: Timestamp) -> Option<String> {
+    /// The zone whose clocks have agreed with `rules` for the longest time. `None` if none agrees
+    /// around `now`.
+    fn name_like(rules: &TimeZone, now: Timestamp) -> Option<String> {
         let next_year = now.checked_add(YEAR).ok()?;
         // Without summer time, the offset says all.
         rules.preceding(next_year).next()?;
@@ -169,6 +175,22 @@ fn a_zone_is_the_first_known_name_or_offset() {
     for wrong in ["", "Mars/Olympus", "+15:00", "+-01:00"] {
         assert_eq!(epoch(wrong), None, "{wrong}");
     }
+}
+
+#[test]
+fn a_file_that_is_like_no_known_zone_keeps_the_summer_time_of_its_rule() {
+    let counts = [0_u32, 0, 0, 0, 1, 4].map(u32::to_be_bytes).concat();
+    let block = [
+        &b"TZif2"[..],
+        &[0; 15],
+        &counts,
+        &3600_i32.to_be_bytes(),
+        b"\0\0AAA\0",
+    ]
+    .concat();
+    let file = [&block[..], &block, b"\nAAA-1BBB,M5.2.3,M8.2.3\n"].concat();
+    let name = UserZone::name_of_file(&file, "2025-01-15T00:00Z".parse().unwrap());
+    assert_eq!(name.as_deref(), Some("AAA-1BBB;M5.2.3;M8.2.3"));
 }
 
 #[test]

@@ -3,14 +3,32 @@
 use api_types::time::UserZone;
 use jiff::Zoned;
 use jiff::tz::TimeZone;
+use std::io::Read as _;
+
+const SYSTEM_FILE: &str = "/etc/localtime";
+const FILE_BYTES_MAX: u64 = 1 << 16;
 
 /// Returns the zone that `TZ` or the system names or describes, or else UTC.
 pub fn system_zone() -> UserZone {
     let now = Zoned::now();
-    let name = now.time_zone().iana_name().map(str::to_owned);
-    let name = name
-        .or_else(|| UserZone::name_of_rule(&std::env::var("TZ").ok()?))
-        .or_else(|| UserZone::name_like(now.time_zone(), now.timestamp()));
+    let setting = std::env::var("TZ").ok();
+    let of_file = || {
+        let path = setting
+            .as_deref()
+            .map_or(SYSTEM_FILE, |it| it.trim_start_matches(':'));
+        let file = std::fs::File::open(Some(path).filter(|it| it.starts_with('/'))?).ok()?;
+        let mut tzif = Vec::new();
+        file.take(FILE_BYTES_MAX).read_to_end(&mut tzif).ok()?;
+        UserZone::name_of_file(&tzif, now.timestamp())
+    };
+    // In a container, the host's file is often mounted over the one of UTC.
+    let name = now
+        .time_zone()
+        .iana_name()
+        .filter(|it| !it.ends_with("UTC"));
+    let name = (name.map(str::to_owned))
+        .or_else(|| UserZone::name_of_rule(setting.as_deref()?))
+        .or_else(of_file);
     let (name, offset) = (name.unwrap_or_default(), now.strftime("%:z"));
     UserZone::parse(&format!("{name},{offset}")).unwrap_or_default()
 }

@@ -23,7 +23,11 @@ def local_zone() -> str:
 def _name(setting: str) -> str:
     name = setting.removeprefix(":")
     if name.startswith("/"):
-        name = os.path.realpath(name).partition("zoneinfo/")[2] or _name_of_copy(Path(name))
+        linked = os.path.realpath(name).partition("zoneinfo/")[2]
+        # In a container, the host's file is often mounted over the one of UTC.
+        if not linked or linked.endswith("UTC"):
+            return _name_of_copy(Path(name))
+        name = linked
     name = name.removeprefix("posix/")
     is_name = re.fullmatch(r"[A-Za-z_+-]+|[A-Za-z]+/[A-Za-z0-9/_+-]+", name)
     return name if is_name else _model.zone_of_rule(name) or ""
