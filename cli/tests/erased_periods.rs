@@ -5,6 +5,10 @@ use crate::erased_editions::{
 };
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
+use crate::support::{claim, key};
+use api_types::json::envelope_json;
+use model::record::Authors;
+use model::{AgentId, acceptance};
 use serde_json::{Value, json};
 
 const IN_2020: &str = "--valid-at 2020-06-01";
@@ -70,6 +74,72 @@ fn a_partly_replaced_value_stays_ended_in_that_part() {
         assert_eq!(phones_by_year(&copy_of(&node, "")), "old - old");
         node.run("import --undo staff-2");
         assert_eq!(phones_by_year(&node), "old old old");
+    }
+}
+
+#[test]
+fn an_undated_value_that_was_partly_replaced_is_shown_with_the_period_that_is_left() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("assert p://ada phone old");
+    node.run("assert p://ada phone new --valid-from 2020-01-01");
+    erase_value(&node, "new");
+    assert_eq!(table(&node), "ada,before 2020-01-01,old");
+    let said = node.run("record value add p://ada phone old");
+    assert!(said.contains("1 stated"), "{said}");
+    assert_eq!(phones_by_year(&node), "old old old");
+}
+
+#[test]
+fn a_dated_claim_by_hand_stays_dropped_once_the_file_with_periods_is_erased() {
+    for is_whole_import in [false, true] {
+        let node = NodeFolder::start();
+        import(&node, "bob,b", "");
+        node.run("assert p://ada phone old --key Shop --valid-from 2019-01-01");
+        import(&node, "ada,new", "--period 2020");
+        assert_eq!(phones_by_year(&node), "- new -");
+        match is_whole_import {
+            true => drop(node.run("record erase --import staff-2 --yes")),
+            false => drop(erase_value(&node, "new")),
+        }
+        assert_eq!(phones_by_year(&node), "- - -");
+    }
+}
+
+#[test]
+fn erasing_a_dropped_value_takes_nothing_from_a_later_undo() {
+    let node = NodeFolder::start();
+    import(&node, "ada,first", "--period 2019");
+    import(&node, "ada,undated", "");
+    import(&node, "ada,other", "--period 2021");
+    import(&node, "ada,last", "--period 2019");
+    erase_value(&node, "undated");
+    node.run("import --undo staff-4");
+    assert_eq!(phones_by_year(&node), "first - other");
+}
+
+#[test]
+fn a_co_signed_claim_stays_ended_if_all_its_authors_had_moved_on_and_is_named_otherwise() {
+    for (later, expected) in [(&["ann"][..], 1), (&["ann", "bob"], 0)] {
+        let node = NodeFolder::start();
+        let keys = [key(1), key(2)];
+        let first = claim(&keys[0], "p://ada", "phone", "old", 1);
+        let mut shared = first.body().assertion().unwrap().clone();
+        let mut authors = keys
+            .each_ref()
+            .map(|it| AgentId(it.verifying_key().to_bytes()));
+        authors.sort_unstable();
+        shared.authors = Authors::new(authors.to_vec()).unwrap();
+        let own = (keys.iter().zip(later)).map(|(key, it)| claim(key, "p://ada", "phone", it, 2));
+        for record in own.chain([acceptance::sign(shared.into(), &keys).unwrap()]) {
+            let line = String::from_utf8(envelope_json(record.envelope())).unwrap();
+            node.given("import -", &line);
+        }
+        let done = erase_value(&node, "ann");
+        let named = done["may_count_again"].as_array().map_or(0, Vec::len);
+        let answer = node.json("query p://ada phone --lens none");
+        let counting = answer["result"]["answers"][0]["candidates"].to_string();
+        assert_eq!([named, counting.matches("\"old\"").count()], [expected; 2]);
     }
 }
 

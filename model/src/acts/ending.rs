@@ -4,7 +4,6 @@
 //! votes, its vectors and its edition, and goes on replacing the agent's older claims.
 
 use super::matching::ValueIndex;
-use super::period::covers;
 use super::question::{AgentView, ClaimSet, unsigned_archives};
 use super::{Act, ActDraft, ActPeriod, ActRefusal, DraftedClaim};
 use crate::canonical::canonical_bytes;
@@ -267,7 +266,7 @@ impl Act {
                 return Ok(false);
             };
             let asked = self.end_of(original, claim.validity, claim.timestamp)?;
-            if !covers(later, claim.validity) || !self.is_timely(claim, None) || *claim != asked {
+            if !later.covers(claim.validity) || !self.is_timely(claim, None) || *claim != asked {
                 return Ok(false);
             }
         }

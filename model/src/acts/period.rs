@@ -59,7 +59,7 @@ impl ActPeriod {
         let mut choices = PeriodChoices::as_signed(view, &namesakes.collect());
         let is_calendar = |it: &NamedPeriod| Some(it.validity) == calendar;
         let validity = match choices.listed.as_slice() {
-            [only] if covers(calendar.unwrap_or_default(), only.validity) => Some(only.validity),
+            [only] if calendar.unwrap_or_default().covers(only.validity) => Some(only.validity),
             all if all.is_empty() || all.iter().any(is_calendar) => calendar,
             _ => {
                 // These periods share a name, so offer them by their bounds.
@@ -141,11 +141,6 @@ impl PeriodChoices {
             left_out,
         }
     }
-}
-
-/// Whether all of `inner` lies in `outer`.
-pub(super) fn covers(outer: Validity, inner: Validity) -> bool {
-    outer.overlap(inner) == Some(inner)
 }
 
 /// The intersection of these claims' validity periods; `None` if it is empty.

@@ -7,7 +7,7 @@
 //! does this, because a concurrent removal may empty the rest of the list.
 
 use super::matching::ValueIndex;
-use super::period::{covers, shared};
+use super::period::shared;
 use super::question::{AgentView, ClaimSet};
 use super::rounds::ActTargets;
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
@@ -38,7 +38,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             view, &counting,
         )));
     }
-    let targets = view.those(&meant, |claim| covers(period, claim.validity));
+    let targets = view.those(&meant, |claim| period.covers(claim.validity));
     let ending = &targets & &before;
     // Claims with a wider period are kept. Fail if the act names their values, or ends no claim.
     if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
@@ -80,7 +80,7 @@ pub(super) fn must_lie_in(
     view: &AgentView<'_>,
     claims: &ClaimSet,
 ) -> Result<(), ActRefusal> {
-    let wider = view.those(claims, |claim| !covers(period, claim.validity));
+    let wider = view.those(claims, |claim| !period.covers(claim.validity));
     match wider.is_empty() {
         true => Ok(()),
         false => Err(ActRefusal::WiderClaim(PeriodChoices::as_signed(
@@ -108,7 +108,7 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
 
 /// Finds the claims that would bring back what the act ends, once an import is undone.
 fn dormant(act: &Act, view: &AgentView<'_>, ending: &ClaimSet, period: Validity) -> ClaimSet {
-    let within = view.those(&view.dormant, |claim| covers(period, claim.validity));
+    let within = view.those(&view.dormant, |claim| period.covers(claim.validity));
     if act.kind == ActKind::Forget && act.values.is_empty() {
         return within;
     }

@@ -6,7 +6,7 @@
 use super::compat::{self, AdoptedList};
 use super::marking;
 use super::matching::ValueIndex;
-use super::period::{covers, shared};
+use super::period::shared;
 use super::question::{AgentView, ClaimSet, unsigned_archives};
 use super::records::{StatementTerms, claim_id};
 use super::retracting::must_lie_in;
@@ -31,7 +31,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     period.validity = period.validity.for_format(view.question.format)?;
     let before = view.before(period.validity);
     let followed = match act.kind {
-        ActKind::Add => view.those(&before, |claim| covers(claim.validity, period.validity)),
+        ActKind::Add => view.those(&before, |claim| claim.validity.covers(period.validity)),
         ActKind::Correct if is_curator => view.decisions(&before),
         // A new fact corrects no decision that has ended.
         ActKind::Say if is_curator && !view.has_many_values() => match named {
@@ -228,7 +228,10 @@ fn added_claims(
     adopted: &AdoptedList,
     terms: &StatementTerms<'_>,
 ) -> Result<Vec<DraftedClaim>, InputRefusal> {
-    let lasting = view.those(list, |it| covers(it.period(), terms.period.validity));
+    let (period, editions) = (terms.period.validity, &view.question.context.editions);
+    let lasting = view.those(list, |it| {
+        it.period().covers(period) && !editions.has_gap(it, period)
+    });
     let listed = ValueIndex::of(view, &(&lasting | &adopted.claims));
     let is_exact = view.question.context.policy.comparison.exact;
     // A dated claim may hide a listed item in a part of the period that the act names.
@@ -305,7 +308,7 @@ fn replace(
     let earlier = &unreplaced(act, view, drafts.first()) - &stated;
     let in_the_way = &earlier & &(&after | &lapsed(view));
     if !in_the_way.is_empty() {
-        retracted = view.those(&earlier, |claim| covers(period, claim.validity));
+        retracted = view.those(&earlier, |claim| period.covers(claim.validity));
         after = view.after(period, &drafts, &retracted);
         must_lie_in(period, view, &(&earlier & &after))?;
         // The final round must still find a decision to follow, and a claim in its way.

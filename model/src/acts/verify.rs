@@ -4,7 +4,6 @@
 //! are linked, which of the agent's claims on the question had to be retracted, in which unit a
 //! bare number is decided or added, or whether adopted values hold.
 
-use super::period::covers;
 use super::records::StatementTerms;
 use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
 use crate::acceptance::accept;
@@ -75,7 +74,7 @@ impl Act {
         for drafted in &draft.retractions {
             let may_retract = match self.kind == ActKind::End {
                 true => !drafted.target.lifecycle.is_active(),
-                false => covers(self.period.reach(), drafted.target.validity),
+                false => self.period.reach().covers(drafted.target.validity),
             };
             let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
                 && may_retract
@@ -137,7 +136,7 @@ impl Act {
             ActPeriod::Unnamed => period == joined.map(NamedPeriod::of).unwrap_or_default(),
             ActPeriod::Exact(asked) => period == *asked,
             ActPeriod::Named { name, .. } => {
-                period.name.as_ref() == Some(name) && covers(self.period.reach(), period.validity)
+                period.name.as_ref() == Some(name) && self.period.reach().covers(period.validity)
             }
         };
         ensure(is_in_period, "period", "the requested period")?;

@@ -41,6 +41,12 @@ impl EditionEffects {
         Some(self.gaps.get(&claim.id)?.iter().find(applies)?.note)
     }
 
+    /// Whether `claim` has a gap that overlaps `period`.
+    pub(crate) fn has_gap(&self, claim: &StoredClaim<'_>, period: Validity) -> bool {
+        let mut gaps = self.gaps.get(&claim.id).into_iter().flatten();
+        gaps.any(|it| it.period.overlap(period).is_some())
+    }
+
     /// Yields the period of `claim` and those of its gaps. Only at their bounds can the passing of
     /// time change whether it counts.
     pub fn periods_of(&self, claim: &StoredClaim<'_>) -> impl Iterator<Item = Validity> {

@@ -149,7 +149,7 @@ impl ExclusionReason {
 
     /// Whether a claim that is excluded for this reason when validity is ignored may still affect
     /// the answer for a particular period.
-    pub(crate) fn depends_on_period(self) -> bool {
+    pub fn depends_on_period(self) -> bool {
         matches!(self, Self::Outdated(_) | Self::Repeated | Self::Inactive(_))
     }
 }

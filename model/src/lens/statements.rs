@@ -13,7 +13,8 @@
 //! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
 //! older claims of that value and no others, and are replaced by the same.
 //!
-//! A claim that has been erased goes on replacing others, in their [gaps](crate::erasure::ClaimGap).
+//! A claim that has been erased goes on replacing others, in their
+//! [gaps](crate::erasure::ClaimGap).
 //!
 //! Only otherwise eligible claims are compared: a statement replaces nothing if it is retracted or
 //! not valid at `valid_at`. Nothing here weighs a claim.

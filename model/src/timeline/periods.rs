@@ -83,13 +83,13 @@ impl QuestionTimeline<'_> {
     /// The indices of the counting claims that have no validity period; `None` if there is no time
     /// at which they are the only claims that count.
     fn undated(&self) -> Option<Vec<usize>> {
-        let (dated, undated): (Vec<_>, Vec<_>) =
-            (self.upheld_claims()).partition(|(_, claim)| claim.period().is_bounded());
+        let editions = &self.context.editions;
+        let (dated, undated): (Vec<_>, Vec<_>) = (self.upheld_claims())
+            .partition(|(_, it)| it.period().is_bounded() || editions.has_gap(it, it.validity));
         let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)), None);
         let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
         let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
-        let has_free_time = (all_begin || all_end) && self.context.editions.gaps.is_empty();
-        let occurs = has_free_time || self.all_time_from(None).any(|it| it.claims == claims);
+        let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
         occurs.then_some(claims)
     }
 }

@@ -106,8 +106,8 @@ impl QuestionTimeline<'_> {
     }
 }
 
-/// Yields the time that two claims share, cut at the end of the older one's value. In each part, the
-/// lens decides alike on the two.
+/// Yields the time that two claims share, cut at the end of the older one's value. In each part,
+/// the lens decides alike on the two.
 fn shared_periods(
     older: &StoredClaim<'_>,
     newer: &StoredClaim<'_>,

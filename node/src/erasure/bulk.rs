@@ -5,6 +5,7 @@
 use crate::audit::SubjectDigest;
 use crate::erasure::Erasures;
 use crate::erasure::effects::not_read;
+use crate::erasure::import_effects::{SignedEdition, notes_on_import};
 use crate::erasure::models::{ErasedClaims, ModelText};
 use crate::erasure::subject::{count_record, names_of, not_listed};
 use crate::read::view::ReadView;
@@ -87,8 +88,9 @@ impl Erasures {
             signer: KeyStart::of(*signer),
             edition: *edition,
         }));
-        for (signer, edition) in signed.iter().filter(|_| !order.dry_run) {
-            Box::pin(self.keep_effects_of_import(&view, *signer, *edition)).await?;
+        let effects = Box::pin(notes_on_import(&view, &signed)).await?;
+        if !order.dry_run {
+            self.note_together(effects).await?;
         }
         let notes = notes_on_files(&view, signed).await.map_err(not_read)?;
         self.take_notes(&notes, order.dry_run).await?;
@@ -187,7 +189,7 @@ impl Erasures {
 /// The notes by which imports recognise the files of these signers' editions.
 async fn notes_on_files(
     view: &ReadView,
-    signed: Vec<(AgentId, EditionId)>,
+    signed: Vec<SignedEdition>,
 ) -> Result<Vec<ErasureNote>, ReadError> {
     let standing = view.standing(Stamp::MAX).await?;
     let read = view.read_store(move |reader, caches| {

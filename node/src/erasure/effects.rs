@@ -5,8 +5,9 @@
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
 use crate::erasure::notes::{DatedNotes, is_imported, name_of};
+use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
-use crate::erasure::replaced::{QuestionErasure, examine_page};
+use crate::erasure::replaced::QuestionErasure;
 use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
 use crate::read::views::imports::list_imports;

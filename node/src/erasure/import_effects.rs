@@ -3,11 +3,11 @@
 //! An edition lists the cells in which it replaces claims. It does not list the source's claims for
 //! overlapping periods, so those are searched for, and get notes.
 
-use crate::erasure::Erasures;
-use crate::erasure::claim::mark;
+use crate::erasure::claim::{mark, signer};
 use crate::erasure::effects::not_read;
 use crate::erasure::notes::DatedNotes;
-use crate::erasure::replaced::{QuestionErasure, examine_page};
+use crate::erasure::questions::examine_page;
+use crate::erasure::replaced::QuestionErasure;
 use crate::read::view::ReadView;
 use api::database::{EraseError, QueryPlan, ReadError, SubmitError, ValidAt};
 use dates::{Period, PeriodStyle};
@@ -25,22 +25,21 @@ use std::sync::Arc;
 /// A source whose imports have signed more claims than this is searched only if its editions show
 /// a reason, since the search delays the erasure.
 const ALWAYS_SEARCHED_MAX: u64 = 50_000;
-/// The most notes that one source's share of an import may leave. Every node keeps them in memory.
+/// The most notes that an import may leave. Every node keeps them in memory.
 const NOTES_MAX: usize = 100_000;
 const PAGE_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 
-impl Erasures {
-    /// Stores the notes that keep the claims ended which `edition` of `signer` has replaced.
-    pub(super) async fn keep_effects_of_import(
-        &self,
-        view: &ReadView,
-        signer: AgentId,
-        edition: EditionId,
-    ) -> Result<(), EraseError> {
+/// One source's share of an import: the key that signed it, and its edition.
+pub(super) type SignedEdition = (AgentId, EditionId);
+
+/// Finds the notes that keep the claims ended which the editions of an import have replaced.
+pub(super) async fn notes_on_import(
+    view: &ReadView,
+    shares: &[SignedEdition],
+) -> Result<DatedNotes, EraseError> {
+    let mut notes = DatedNotes::new();
+    for share @ (signer, edition) in shares.iter().copied() {
         let editions = editions_of(view, signer).await.map_err(not_read)?;
-        if !needs_search(&editions.lineage, edition) {
-            return Ok(());
-        }
         let mut plan = QueryPlan {
             valid_at: ValidAt::Any,
             reads_past: true,
@@ -48,10 +47,10 @@ impl Erasures {
             ..QueryPlan::every(Rule::None.into())
         };
         plan.filter.agent = Some(signer);
-        let mut notes = DatedNotes::new();
-        loop {
+        let mut has_more = needs_search(&editions.lineage, edition);
+        while has_more {
             let editions = Arc::clone(&editions);
-            let examine = move |it: &LoadedQuestion<'_>| notes_on(it, &editions.lineage, edition);
+            let examine = move |it: &LoadedQuestion<'_>| notes_on(it, &editions.lineage, share);
             let page = examine_page(view, plan.clone(), examine).await;
             let page = page.map_err(not_read)?;
             // The erasure itself reports the damaged records.
@@ -59,12 +58,11 @@ impl Erasures {
             if notes.len() > NOTES_MAX {
                 return Err(too_many_notes());
             }
+            has_more = page.next.is_some();
             plan.after = page.next;
-            if plan.after.is_none() {
-                return self.note_together(notes).await;
-            }
         }
     }
+    Ok(notes)
 }
 
 async fn editions_of(view: &ReadView, signer: AgentId) -> Result<Arc<AuthorEditions>, ReadError> {
@@ -81,12 +79,16 @@ async fn editions_of(view: &ReadView, signer: AgentId) -> Result<Arc<AuthorEditi
     read.await
 }
 
-fn notes_on(question: &LoadedQuestion<'_>, lineage: &EditionLineage, id: EditionId) -> DatedNotes {
+fn notes_on(
+    question: &LoadedQuestion<'_>,
+    lineage: &EditionLineage,
+    (key, id): SignedEdition,
+) -> DatedNotes {
     if question.claims.len() < 2 {
         return DatedNotes::new();
     }
     let claims = question.views(0..question.claims.len());
-    let goes = |claim: &_| mark(claim).is_some_and(|it| it.edition == id);
+    let goes = |claim: &_| signer(claim) == key && mark(claim).is_some_and(|it| it.edition == id);
     (QuestionErasure::of(question, &claims, goes).within(lineage.edition(id))).notes()
 }
 

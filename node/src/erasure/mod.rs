@@ -13,6 +13,7 @@ mod import_effects;
 pub(crate) mod mark;
 mod models;
 mod notes;
+mod questions;
 pub(crate) mod records;
 mod replaced;
 mod rules;

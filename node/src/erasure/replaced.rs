@@ -5,18 +5,13 @@
 
 use crate::erasure::claim::{cell_key, mark, signer};
 use crate::erasure::notes::DatedNotes;
-use crate::read::page::{GatheredPage, gather_page};
-use crate::read::view::ReadView;
-use api::database::{ClaimView, QueryPlan, ReadError};
-use model::editions::{ClaimRole, EditionMark};
+use api::database::ClaimView;
+use model::RecordId;
+use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart};
 use model::lens::ExclusionReason;
 use model::record::{CellKey, TableEdition, Validity};
 use model::timeline::{QuestionTimeline, ReplacedClaim};
-use model::{Question, RecordId};
-use resolve::error::ContextError;
-use resolve::lens_context::ClaimContext;
-use resolve::plan::WantedClaims;
 use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,39 +31,6 @@ pub(super) struct QuestionErasure<'a> {
     staying: Vec<PlacedClaim<'a>>,
     /// The edition of the going claims, if all its claims go. What it says needs no note.
     edition: Option<&'a TableEdition>,
-}
-
-/// The results for the questions of one page, and the question after which the next begins.
-pub(super) struct ExaminedPage<Found> {
-    pub results: Vec<Result<Found, ContextError>>,
-    pub next: Option<Question>,
-}
-
-/// Calls `examine` for each question on the page of `plan`.
-pub(super) async fn examine_page<Found: Send + 'static>(
-    view: &ReadView,
-    plan: QueryPlan,
-    examine: impl Fn(&LoadedQuestion<'_>) -> Found + Send + 'static,
-) -> Result<ExaminedPage<Found>, ReadError> {
-    let GatheredPage {
-        page,
-        found,
-        aliases,
-        standing,
-    } = Box::pin(gather_page(view, &plan, WantedClaims::ThatCount)).await?;
-    let examined = view.read_store(move |reader, caches| {
-        let mut context =
-            ClaimContext::new(reader, caches, standing, page.as_of).following(&aliases);
-        let results = found.iter().filter_map(|found| {
-            let loaded = LoadedQuestion::load(&plan, plan.terms(page.as_of), found, &mut context);
-            Some((loaded.transpose()?).map(|it| examine(&it)))
-        });
-        Ok(ExaminedPage {
-            results: results.collect(),
-            next: page.next,
-        })
-    });
-    examined.await
 }
 
 impl<'a> QuestionErasure<'a> {
@@ -102,16 +64,22 @@ impl<'a> QuestionErasure<'a> {
         let mut notes = self.superseded_notes();
         notes.extend(self.cell_notes());
         let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for one @ (_, claim) in self.in_force() {
-            let group = (mark(claim).map(|it| it.edition), name(claim));
+        let live = (self.staying.iter()).filter(|(at, _)| self.is_upheld(*at));
+        let live_cells = BTreeSet::from_iter(live.map(|(_, it)| cell_key(it)));
+        for one @ (at, claim) in self.in_force() {
+            // A pruned claim counts again only together with the others of its cell.
+            let pruned =
+                Some(cell_key(claim)).filter(|it| self.is_dropped(at) && !live_cells.contains(it));
+            let group = (mark(claim).map(|it| it.edition), name(claim), pruned);
             groups.entry(group).or_default().push(one);
         }
-        for ((edition, _), newer) in groups {
+        for ((edition, _, pruned), newer) in groups {
             let Some((_, first)) = newer.iter().min_by_key(|(_, it)| it.received_at) else {
                 continue;
             };
-            let older = self.open_to_notes(&newer);
-            let mut replaced = self.timeline.replaced_by(&indices(&newer), &older);
+            let mut older = self.open_to_notes(&newer);
+            older.retain(|(_, it)| pruned.is_none_or(|cell| cell == cell_key(it)));
+            let mut replaced = (self.timeline).replaced_by(&indices(&newer), &indices(&older));
             let mut own = match edition {
                 None => self.take_wholly_ended(&mut replaced, first),
                 Some(_) => Vec::new(),
@@ -127,7 +95,7 @@ impl<'a> QuestionErasure<'a> {
     }
 
     /// The replaced claims that will count again, the newest first: the earlier rows of a series,
-    /// and those that some read has as counting already.
+    /// and those that some read has as counting already, or that still count for a co-author.
     pub(super) fn not_ended(&self) -> Vec<RecordId> {
         let mut spared = BTreeSet::new();
         for (at, newer) in self.in_force() {
@@ -135,6 +103,9 @@ impl<'a> QuestionErasure<'a> {
                 |(_, it): &&PlacedClaim<'_>| is_earlier_row(it, newer) || self.is_apart(it, newer);
             let older = Vec::from_iter(self.staying.iter().filter(is_spared).map(|(at, _)| *at));
             spared.extend((self.timeline.replaced_by(&[at], &older).iter()).map(|it| it.at));
+            let shared = (self.staying.iter())
+                .filter(|(at, it)| !self.reasons.contains_key(at) && is_left_to_others(it, newer));
+            spared.extend(shared.map(|(at, _)| *at));
         }
         if spared.is_empty() {
             return Vec::new();
@@ -151,16 +122,13 @@ impl<'a> QuestionErasure<'a> {
 
     /// The going claims that replace others, or would if the claims after them were taken back.
     fn in_force(&self) -> impl Iterator<Item = PlacedClaim<'a>> {
-        self.going.iter().copied().filter(|(at, _)| {
-            self.reasons.get(at).is_none_or(|it| {
-                matches!(
-                    it,
-                    ExclusionReason::Outdated(_)
-                        | ExclusionReason::Dropped
-                        | ExclusionReason::Inactive(_)
-                )
-            })
-        })
+        (self.going.iter().copied()).filter(|(at, _)| self.is_upheld(*at) || self.is_dropped(*at))
+    }
+
+    /// Whether nothing but the claims after it keeps a claim from having its effect.
+    fn is_upheld(&self, at: usize) -> bool {
+        let reason = self.reasons.get(&at);
+        reason.is_none_or(|it| it.depends_on_period())
     }
 
     fn is_dropped(&self, at: usize) -> bool {
@@ -177,7 +145,7 @@ impl<'a> QuestionErasure<'a> {
     }
 
     /// The staying claims that a note on `newer` may end. Those have one name and one edition.
-    fn open_to_notes(&self, newer: &[PlacedClaim<'a>]) -> Vec<usize> {
+    fn open_to_notes(&self, newer: &[PlacedClaim<'a>]) -> Vec<PlacedClaim<'a>> {
         let Some((_, first)) = newer.first() else {
             return Vec::new();
         };
@@ -201,7 +169,7 @@ impl<'a> QuestionErasure<'a> {
                 && !self.is_apart(claim, first)
                 && !is_left_to_editions(**one)
         });
-        open.map(|(at, _)| *at).collect()
+        open.copied().collect()
     }
 
     /// Notes the claims that a going one supersedes.
@@ -219,19 +187,19 @@ impl<'a> QuestionErasure<'a> {
     }
 
     /// Notes the cells in which an edition has replaced claims: that of each going claim and, for
-    /// a claim with a period, the one without.
+    /// a claim with a named period, the one without.
     fn cell_notes(&self) -> DatedNotes {
         let mut notes = DatedNotes::new();
         let cells = BTreeSet::from_iter((self.staying.iter()).map(|(_, it)| cell_key(it)));
-        let undated = (self.staying.iter())
-            .filter(|(at, it)| self.is_dropped(*at) && !it.assertion.validity.is_bounded());
-        let undated = Vec::from_iter(undated.map(|(_, it)| *it));
+        let unnamed =
+            (self.staying.iter()).filter(|(at, it)| self.is_dropped(*at) && !has_period_name(it));
+        let unnamed = Vec::from_iter(unnamed.map(|(_, it)| *it));
         for (_, claim) in &self.going {
             let Some(own) = mark(claim).filter(|it| it.role == ClaimRole::Replaces) else {
                 continue;
             };
-            let ended = undated.iter().filter(|it| {
-                claim.assertion.validity.is_bounded()
+            let ended = unnamed.iter().filter(|it| {
+                has_period_name(claim)
                     && is_of_authors(it, claim)
                     && !self.is_apart(it, claim)
                     && mark(it).map(|it| it.edition) < Some(own.edition)
@@ -342,10 +310,25 @@ fn is_earlier_row(older: &ClaimView, newer: &ClaimView) -> bool {
     mark(newer).is_some_and(continues) && cell_key(older) == cell_key(newer)
 }
 
+/// Whether only some authors of `older` have moved on with `newer`.
+fn is_left_to_others(older: &ClaimView, newer: &ClaimView) -> bool {
+    let (its, own) = (&older.assertion, &newer.assertion);
+    is_of_authors(newer, older)
+        && !is_of_authors(older, newer)
+        && its.timestamp < own.timestamp
+        && its.validity.overlap(own.validity).is_some()
+}
+
 /// Whether all authors of `claim` are among those of `other`.
 fn is_of_authors(claim: &ClaimView, other: &ClaimView) -> bool {
     let others = other.assertion.authors.as_slice();
     (claim.assertion.authors.as_slice().iter()).all(|it| others.contains(it))
+}
+
+fn has_period_name(claim: &ClaimView) -> bool {
+    !cell_of(ClaimArchive::of(&claim.assertion).claim())
+        .period
+        .is_empty()
 }
 
 fn indices(claims: &[PlacedClaim<'_>]) -> Vec<usize> {

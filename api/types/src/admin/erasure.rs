@@ -36,8 +36,8 @@ pub struct RecordErasure {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
     /// Up to 100 earlier claims of the source that may count again, since no note can end them:
-    /// the earlier rows of a series, and claims that were replaced only through an alias or from
-    /// within a superseded epoch.
+    /// the earlier rows of a series, and claims that were replaced only through an alias, from
+    /// within a superseded epoch, or by some of their authors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub may_count_again: Vec<String>,
     /// True if another record on the question is damaged, so that only this claim is erased. Copies

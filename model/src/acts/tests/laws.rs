@@ -44,7 +44,7 @@ proptest! {
             scene.run(act.clone()).unwrap();
             for (year, before) in YEARS.into_iter().zip(before) {
                 let after = scene.said(1, year);
-                match period::covers(draft.period.validity, years(year, year + 1)) {
+                match draft.period.validity.covers(years(year, year + 1)) {
                     true if is_about_now && year != 50 => {}
                     true => assert_done(&act, &draft.effect, &before, &after),
                     false => assert_eq!(before, after),
