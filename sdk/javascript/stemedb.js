@@ -1588,8 +1588,8 @@ const SUMMER_RULE = new RegExp(
     ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
 
-/** A time that names its zone, or an ISO date, which `Date` reads in UTC. */
-const ZONED_TIME = /^[-+]?\d{4,}(-\d\d){0,2}$|\dz|\b(z|utc?|gmt|[ecmp][sd]t)\b|:\d[\d.]* *[-+]\d/i;
+/** A text that ends with a time of day, or with a date that is not ISO's, and so names no zone. */
+const LOCAL_TIME = /[t ]\d\d?:\d\d?(:[\d.]+)? ?([ap]m)?( \d{4})?$|^\d+\/\d+\/\d+$|^[^:]+ \d{4}$/i;
 
 /** @typedef {(ms: number) => number} ZoneClock how far a zone is ahead of UTC at a time */
 /** @typedef {{ name: string, aheadMs: ZoneClock }} UnnamedZone with its name for requests */
@@ -1630,13 +1630,25 @@ function unnamedZone() {
   try {
     // Some names, such as `EST5EDT`, only look like a rule.
     if (!path.startsWith("/")) zone = isZoneName(path) ? undefined : zoneOfRule(path);
-    else zone = zoneOfFile(process.getBuiltinModule("fs").readFileSync(path));
+    else if (!process.getBuiltinModule) throw new Error("that needs Node.js 20.16 or later");
+    else zone = zoneAt(path, !setting, process.getBuiltinModule("fs"));
   } catch (error) {
-    // A system need not have the file, and Node.js before 20.16 cannot read it here.
+    // A system need not have the file.
     if (setting) process.emitWarning?.(`the time zone in TZ cannot be read: ${causeOf(error)}`);
   }
   knownZone = { setting, zone };
   return zone;
+}
+
+/** The zone in a file; none if it is the system's, and `Date` has it right.
+ * @param {string} path @param {boolean} isOfSystem @param {any} files Node.js's module `fs` */
+function zoneAt(path, isOfSystem, files) {
+  const [, linked] = /zoneinfo\/(?:posix\/)?(.+)$/.exec(files.realpathSync(path)) ?? [];
+  // In a container, the host's file is often mounted over the one of UTC.
+  const name = linked && isZoneName(linked) && !linked.endsWith("UTC") ? linked : undefined;
+  if (isOfSystem && (name || linked && zoneName() !== "UTC")) return undefined;
+  const zone = zoneOfFile(files.readFileSync(path), name);
+  return zone?.name === (zoneName() === "UTC" ? "+00:00" : zoneName()) ? undefined : zone;
 }
 
 /** @param {string} timeZone */
@@ -1680,12 +1692,12 @@ function ruleChanges(rule, year) {
 }
 
 /** Reads a zone's file. Its table has the past changes of the clocks, and its rule the later ones.
- * @param {Uint8Array} file @returns {UnnamedZone | undefined} */
-function zoneOfFile(file) {
+ * @param {Uint8Array} file @param {string} [known] its name
+ * @returns {UnnamedZone | undefined} */
+function zoneOfFile(file, known) {
   const { firstAheadMs, changes, rule } = parseZoneFile(file);
   const [later, last] = [zoneOfRule(rule), changes.at(-1)];
-  // `Date` is right in UTC, unless it has taken the zone from the name of a link.
-  if (!last) return later?.name === "+00:00" && zoneName() === "UTC" ? undefined : later;
+  if (!last) return later;
   /** @type {ZoneClock} */
   const aheadMs = (ms) => {
     if (later && ms >= last.ms) return later.aheadMs(ms);
@@ -1696,8 +1708,8 @@ function zoneOfFile(file) {
     const ruled = ruleChanges(later?.name ?? "", year).map(({ ms }) => ms);
     times.push(Date.UTC(year, 0), Date.UTC(year, 6), ...ruled);
   }
-  const name = nameLike(aheadMs, times) ?? later?.name ?? offsetText(aheadMs(Date.now()));
-  return { name, aheadMs };
+  const name = known ?? nameLike(aheadMs, times) ?? later?.name;
+  return { name: name ?? offsetText(aheadMs(Date.now())), aheadMs };
 }
 
 /** Parses the TZif format of RFC 8536, from version 2 on. @param {Uint8Array} file */
@@ -1757,7 +1769,7 @@ function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
   const zone = unnamedZone();
-  const isLocal = zone && typeof time === "string" && place < 0 && !ZONED_TIME.test(time);
+  const isLocal = zone && typeof time === "string" && LOCAL_TIME.test(time);
   if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zone?.aheadMs ?? namedClock;
   const onClocks = isLocal

@@ -57,47 +57,27 @@ impl UserZone {
         names.into_iter().find(|it| posix(it).is_some())
     }
 
-    /// The name for requests of a zone that has none, given as a copy of its file: the zone whose
-    /// clocks have agreed with it for the longest time, or else its rule for the present.
+    /// The name for requests of a zone that has none, given as a copy of its file: the known zone
+    /// whose clocks have agreed with it for the longest time, unless its own rule does better.
     pub fn name_of_file(tzif: &[u8], now: Timestamp) -> Option<String> {
-        let rules = TimeZone::tzif("", tzif).ok()?;
+        let own = TimeZone::tzif("", tzif).ok()?;
+        let next_year = now.checked_add(YEAR).ok()?;
         let last_line = tzif.rsplit(|it| *it == b'\n').nth(1);
-        let offset = || now.to_zoned(rules.clone()).strftime("%:z").to_string();
-        let name = Self::name_like(&rules, now)
-            .or_else(|| Self::name_of_rule(std::str::from_utf8(last_line?).ok()?));
-        Some(name.unwrap_or_else(offset))
+        let rule = last_line.and_then(|it| Self::name_of_rule(std::str::from_utf8(it).ok()?));
+        let rule = rule.unwrap_or_else(|| offset_text(&own, now));
+        let names = jiff::tz::db().available().map(|it| it.to_string());
+        let names = std::iter::once(rule).chain(names.filter(|it| it.contains('/')));
+        let rated = names.filter_map(|name| {
+            let rules = Self::parse(&name)?.rules;
+            (rules.to_offset(now) == own.to_offset(now))
+                .then(|| (last_difference(&own, &rules, next_year), name))
+        });
+        Some(rated.min_by_key(|(differed, _)| *differed)?.1)
     }
 
-    /// The zone whose clocks have agreed with `rules` for the longest time. `None` if none agrees
-    /// around `now`.
-    fn name_like(rules: &TimeZone, now: Timestamp) -> Option<String> {
-        let next_year = now.checked_add(YEAR).ok()?;
-        // Without summer time, the offset says all.
-        rules.preceding(next_year).next()?;
-        let changes = |zone: &TimeZone| {
-            let all = zone
-                .preceding(next_year)
-                .take_while(|it| it.timestamp() > Timestamp::UNIX_EPOCH);
-            Vec::from_iter(all.map(|it| (it.timestamp(), it.offset())))
-        };
-        let own = changes(rules);
-        let agreement = |name: &str| {
-            let zone = TimeZone::get(name)
-                .ok()
-                .filter(|it| it.to_offset(now) == rules.to_offset(now))?;
-            let other = changes(&zone);
-            let equal = own
-                .iter()
-                .zip(&other)
-                .take_while(|(one, other)| one == other)
-                .count();
-            (equal > 0).then_some((equal, own.len() == other.len()))
-        };
-        let names = jiff::tz::db().available().map(|it| it.to_string());
-        let rated = names
-            .filter(|it| it.contains('/'))
-            .filter_map(|it| Some((agreement(&it)?, it)));
-        rated.max().map(|(_, name)| name)
+    /// The zone's offset at a time, as [`UserZone::parse`] reads it.
+    pub fn offset_name(&self, time: Timestamp) -> String {
+        offset_text(&self.rules, time)
     }
 
     /// The name that [`UserZone::parse`] reads.
@@ -138,6 +118,24 @@ impl UserZone {
     pub(crate) fn day_of(&self, time: Timestamp) -> Date {
         self.rules.to_datetime(time).date()
     }
+}
+
+fn offset_text(rules: &TimeZone, time: Timestamp) -> String {
+    time.to_zoned(rules.clone()).strftime("%:z").to_string()
+}
+
+/// The latest time between 1970 and `until` at which the clocks of two zones differ.
+fn last_difference(one: &TimeZone, other: &TimeZone, until: Timestamp) -> Option<Timestamp> {
+    let differs = |time: &Timestamp| one.to_offset(*time) != other.to_offset(*time);
+    let latest = [one, other].into_iter().filter_map(|zone| {
+        let changes = zone.preceding(until).map(|it| it.timestamp());
+        let before = changes.filter_map(|it| it.checked_sub(SignedDuration::from_secs(1)).ok());
+        let times = std::iter::once(until).chain(before);
+        times
+            .take_while(|it| *it > Timestamp::UNIX_EPOCH)
+            .find(differs)
+    });
+    latest.max()
 }
 
 /// Parses a POSIX rule with summer time, like `CET-1CEST;M3.5.0;M10.5.0/3`.
@@ -194,17 +192,31 @@ fn a_file_that_is_like_no_known_zone_keeps_the_summer_time_of_its_rule() {
 }
 
 #[test]
-fn a_zone_without_a_name_keeps_its_summer_time() {
-    let [winter, summer] = ["2025-01-15T00:00Z", "2025-07-15T00:00Z"].map(|it| it.parse().unwrap());
-    let rule = "CET-1CEST,M3.5.0,M10.5.0/3";
-    let alike = UserZone::name_like(&TimeZone::posix(rule).unwrap(), winter);
-    for name in [UserZone::name_of_rule(rule), alike] {
-        let zone = UserZone::parse(&format!("{},+01:00", name.unwrap())).unwrap();
-        assert_eq!(
-            [winter, summer].map(|it| zone.offset_seconds(it)),
-            [3600, 7200]
-        );
+fn a_copied_file_gets_the_name_of_a_zone_with_its_past() {
+    let now = "2025-01-15T00:00Z".parse().unwrap();
+    for (copied, day, hours) in [
+        ("America/Nuuk", "2022-07-01", -2),
+        ("America/Sao_Paulo", "2018-01-15", -2),
+        ("Europe/Vilnius", "2001-07-01", 2),
+        ("Africa/Windhoek", "2016-07-01", 1),
+        ("Etc/UTC", "2016-07-01", 0),
+    ] {
+        let file = std::fs::read(format!("/usr/share/zoneinfo/{copied}")).unwrap();
+        let zone = UserZone::parse(&UserZone::name_of_file(&file, now).unwrap()).unwrap();
+        let time = format!("{day}T12:00Z").parse().unwrap();
+        assert_eq!(zone.offset_seconds(time), hours * 3600, "{copied}");
+        assert_eq!(zone.is_utc(), hours == 0, "{copied}");
     }
+}
+
+#[test]
+fn a_rule_keeps_its_summer_time() {
+    let [winter, summer] = ["2025-01-15T00:00Z", "2025-07-15T00:00Z"].map(|it| it.parse().unwrap());
+    let name = UserZone::name_of_rule("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+    let zone = UserZone::parse(&format!("{name},+01:00")).unwrap();
+    assert_eq!(
+        [winter, summer].map(|it| zone.offset_seconds(it)),
+        [3600, 7200]
+    );
     assert_eq!(UserZone::name_of_rule("Europe/Berlin"), None);
-    assert_eq!(UserZone::name_like(&TimeZone::UTC, winter), None);
 }

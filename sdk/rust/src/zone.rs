@@ -29,7 +29,11 @@ pub fn system_zone() -> UserZone {
     let name = (name.map(str::to_owned))
         .or_else(|| UserZone::name_of_rule(setting.as_deref()?))
         .or_else(of_file);
-    let (name, offset) = (name.unwrap_or_default(), now.strftime("%:z"));
+    let name = name.unwrap_or_default();
+    let offset = match UserZone::parse(&name) {
+        Some(zone) => zone.offset_name(now.timestamp()),
+        None => now.strftime("%:z").to_string(),
+    };
     UserZone::parse(&format!("{name},{offset}")).unwrap_or_default()
 }
 
