@@ -145,13 +145,58 @@ fn a_co_signed_claim_stays_ended_if_all_its_authors_had_moved_on_and_is_named_ot
 
 #[test]
 fn a_file_states_its_value_again_where_an_erased_one_had_replaced_it() {
+    for [first, again] in [["--period 2019-2021"; 2], ["", "--add"]] {
+        let node = NodeFolder::start();
+        import(&node, "ada,old", first);
+        let period = "--valid-from 2020-01-01 --valid-to 2021-01-01";
+        node.run(&format!("assert p://ada phone new --key Shop {period}"));
+        erase_value(&node, "new");
+        assert_eq!(phones_by_year(&node), "old - old");
+        import(&node, "ada,old", again);
+        assert_eq!(phones_by_year(&node), "old old old", "{again}");
+    }
+}
+
+#[test]
+fn erasing_an_added_value_leaves_the_source_as_it_was_before_and_says_so() {
+    let node = NodeFolder::start();
+    import(&node, "ada,wide", "--period 2019-2021");
+    import(&node, "ada,narrow", "--period 2019");
+    import(&node, "ada,added", "--period 2019-2021 --add");
+    let done = erase_value(&node, "added");
+    assert_eq!(phones_by_year(&node), "narrow wide wide");
+    assert_eq!(
+        done["may_count_again"],
+        json!([id_of_value(&node, "narrow")])
+    );
+}
+
+#[test]
+fn an_erased_claim_ends_its_predecessor_after_the_undo_of_an_erased_import() {
     let node = NodeFolder::start();
     import(&node, "ada,old", "--period 2019-2021");
-    node.run("assert p://ada phone new --key Shop --valid-from 2020-01-01 --valid-to 2021-01-01");
+    node.run("assert p://ada phone new --key Shop --valid-from 2021-01-01");
+    import(&node, "ada,undated", "");
+    erase_value(&node, "undated");
     erase_value(&node, "new");
-    assert_eq!(phones_by_year(&node), "old - old");
-    import(&node, "ada,old", "--period 2019-2021");
-    assert_eq!(phones_by_year(&node), "old old old");
+    node.run("import --undo staff-2");
+    assert_eq!(phones_by_year(&node), "old old -");
+}
+
+#[test]
+fn undoing_a_prune_brings_back_no_value_that_an_erased_one_had_replaced() {
+    for is_whole_import in [false, true] {
+        let node = NodeFolder::start();
+        import(&node, "ada,old", "--period 2019");
+        import(&node, "ada,wide", "--period 2019-2021");
+        import(&node, "ada,late", "--period 2020 --prune=all");
+        match is_whole_import {
+            true => drop(node.run("record erase --import staff-2 --yes")),
+            false => drop(erase_value(&node, "wide")),
+        }
+        node.run("import --undo staff-3");
+        assert_eq!(phones_by_year(&node), "- - -");
+    }
 }
 
 #[test]

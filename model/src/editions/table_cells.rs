@@ -23,7 +23,7 @@ pub struct TableCell<'a> {
     pub is_of_other_table: bool,
     /// When the latest of the claims that name no edition was made.
     pub loose_until: Option<Timestamp>,
-    /// The values of the statement's claims that count.
+    /// The values of the statement's claims that count for all of their periods.
     pub values: Vec<ValueKey>,
     /// The statement's claims, if the next edition can keep them and they have several dates.
     pub series: Vec<DatedDigest>,
@@ -173,6 +173,7 @@ impl SourceEditions<'_> {
             series.clear();
         }
         let stated = held.clone().filter(counts).chain(later);
+        let stated = stated.filter(|it| !exclusions.has_gap(it.claim.id));
         let overruled = cell.claims.iter().filter(is_overruled);
         let holder = cell.state.holder.and_then(|it| it.complete);
         let table = head

@@ -6,12 +6,12 @@
 use crate::erasure::claim::{cell_key, mark, signer};
 use crate::erasure::notes::DatedNotes;
 use api::database::ClaimView;
-use model::RecordId;
 use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart};
-use model::lens::ExclusionReason;
-use model::record::{CellKey, TableEdition, Validity};
+use model::lens::{ExclusionReason, StoredClaim};
+use model::record::{CellKey, PrunedCells, TableEdition, Validity};
 use model::timeline::{QuestionTimeline, ReplacedClaim};
+use model::{RecordId, Timestamp};
 use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,11 +63,12 @@ impl<'a> QuestionErasure<'a> {
     pub(super) fn notes(&self) -> DatedNotes {
         let mut notes = self.superseded_notes();
         notes.extend(self.cell_notes());
+        let gaps = &self.question.context.editions.gaps;
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         let live = (self.staying.iter()).filter(|(at, _)| self.is_upheld(*at));
         let live_cells = BTreeSet::from_iter(live.map(|(_, it)| cell_key(it)));
-        for one @ (at, claim) in self.in_force() {
-            // A pruned claim counts again only together with the others of its cell.
+        for one @ (at, claim) in self.in_force().filter(|(_, it)| !is_added(it)) {
+            // A pruned claim replaces only those that would return together with it.
             let pruned =
                 Some(cell_key(claim)).filter(|it| self.is_dropped(at) && !live_cells.contains(it));
             let group = (mark(claim).map(|it| it.edition), name(claim), pruned);
@@ -78,7 +79,10 @@ impl<'a> QuestionErasure<'a> {
                 continue;
             };
             let mut older = self.open_to_notes(&newer);
-            older.retain(|(_, it)| pruned.is_none_or(|cell| cell == cell_key(it)));
+            older.retain(|(at, it)| {
+                let is_held_down = self.is_dropped(*at) || gaps.contains_key(&it.id);
+                pruned.is_none_or(|cell| is_held_down || cell == cell_key(it))
+            });
             let mut replaced = (self.timeline).replaced_by(&indices(&newer), &indices(&older));
             let mut own = match edition {
                 None => self.take_wholly_ended(&mut replaced, first),
@@ -99,8 +103,9 @@ impl<'a> QuestionErasure<'a> {
     pub(super) fn not_ended(&self) -> Vec<RecordId> {
         let mut spared = BTreeSet::new();
         for (at, newer) in self.in_force() {
-            let is_spared =
-                |(_, it): &&PlacedClaim<'_>| is_earlier_row(it, newer) || self.is_apart(it, newer);
+            let is_spared = |(_, it): &&PlacedClaim<'_>| {
+                is_added(newer) || is_earlier_row(it, newer) || self.is_apart(it, newer)
+            };
             let older = Vec::from_iter(self.staying.iter().filter(is_spared).map(|(at, _)| *at));
             spared.extend((self.timeline.replaced_by(&[at], &older).iter()).map(|it| it.at));
             let shared = (self.staying.iter())
@@ -110,7 +115,7 @@ impl<'a> QuestionErasure<'a> {
         if spared.is_empty() {
             return Vec::new();
         }
-        let claims = self.timeline.picked(&indices(&self.staying));
+        let claims = self.staying_claims();
         let afterwards =
             QuestionTimeline::new(&claims, &self.question.context, self.question.how());
         let counting = afterwards.counting_periods().into_keys();
@@ -118,6 +123,20 @@ impl<'a> QuestionErasure<'a> {
         let mut revived = Vec::from_iter(counting.filter(|(at, _)| spared.contains(at)));
         revived.sort_by_key(|(_, it)| it.assertion.timestamp);
         revived.iter().rev().map(|(_, it)| it.id).collect()
+    }
+
+    /// The staying claims as a lens will see them: without the timestamp of an erased addition.
+    fn staying_claims(&self) -> Vec<StoredClaim<'a>> {
+        let added = self.going.iter().filter(|(_, it)| is_added(it));
+        let added_cells = BTreeSet::from_iter(added.map(|(_, it)| cell_key(it)));
+        let mut claims = self.timeline.picked(&indices(&self.staying));
+        for (claim, (_, view)) in claims.iter_mut().zip(&self.staying) {
+            let signed = (view.confirmed.as_ref()).and_then(|it| Timestamp::from_ms(it.timestamp));
+            if let Some(signed) = signed.filter(|_| added_cells.contains(&cell_key(view))) {
+                claim.timestamp = signed;
+            }
+        }
+        claims
     }
 
     /// The going claims that replace others, or would if the claims after them were taken back.
@@ -159,7 +178,7 @@ impl<'a> QuestionErasure<'a> {
                 mark(claim).is_some() || Some(claim.assertion.timestamp) <= adopts_until;
             let in_cell = roles.get(&cell_key(claim));
             in_cell.is_some_and(|role| is_of_table || *role != ClaimRole::Replaces)
-                || (self.edition.is_some() && self.is_dropped(at))
+                || (self.is_dropped(at) && self.stays_dropped(claim, first))
         };
         // A claim of several authors is replaced once all of them have moved on.
         let is_outdated = |at| matches!(self.reasons.get(at), Some(ExclusionReason::Outdated(_)));
@@ -170,6 +189,14 @@ impl<'a> QuestionErasure<'a> {
                 && !is_left_to_editions(**one)
         });
         open.copied().collect()
+    }
+
+    /// Whether the erased edition, of which `newer` is a claim, drops `older` without any gap.
+    fn stays_dropped(&self, older: &ClaimView, newer: &ClaimView) -> bool {
+        let prunes_all = (self.edition).is_some_and(|it| it.pruning == PrunedCells::Prefixes);
+        let is_earlier = mark(older).map(|it| it.edition) < mark(newer).map(|it| it.edition);
+        let ends_unnamed = has_period_name(newer) && !has_period_name(older);
+        self.edition.is_some() && is_earlier && (prunes_all || ends_unnamed)
     }
 
     /// Notes the claims that a going one supersedes.
@@ -302,7 +329,12 @@ fn ending_notes(claims: &[PlacedClaim<'_>], ended: &BTreeSet<usize>) -> Vec<Eras
     }]
 }
 
-/// Whether `older` belongs to the series or the list that `newer` continues. Its file states both.
+/// Whether `--add` imported a claim. That is meant to replace nothing, so it leaves no note.
+fn is_added(claim: &ClaimView) -> bool {
+    mark(claim).is_some_and(|it| it.role == ClaimRole::Adds)
+}
+
+/// Whether `older` belongs to the series that `newer` continues. Its file states both.
 fn is_earlier_row(older: &ClaimView, newer: &ClaimView) -> bool {
     let continues = |own: EditionMark| {
         own.role != ClaimRole::Replaces || mark(older).is_some_and(|it| it.edition == own.edition)
