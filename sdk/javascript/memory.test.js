@@ -630,6 +630,7 @@ test("today begins when a rule's clocks say so", async (context) => {
   const spellings = ["2020-07-15T10:00", "2020/07/15 10:0:0", "July 15, 2020 10:00"];
   const zoned = [
     "2020-07-15T08:00Z",
+    "Jul 15 2020 EST 03:00",
     "Wed Jul 15 08:00:00 UTC 2020",
     "7/15/2020 5:00 AM -03:00",
     "Wed Jul 15 05:00:00 2020 -0300",

@@ -65,6 +65,10 @@ impl UserZone {
         let last_line = tzif.rsplit(|it| *it == b'\n').nth(1);
         let rule = last_line.and_then(|it| Self::name_of_rule(std::str::from_utf8(it).ok()?));
         let rule = rule.unwrap_or_else(|| offset_text(&own, now));
+        // Most servers are in UTC, and need no search.
+        if own.preceding(next_year).next().is_none() {
+            return Some(rule);
+        }
         let names = jiff::tz::db().available().map(|it| it.to_string());
         let names = std::iter::once(rule).chain(names.filter(|it| it.contains('/')));
         let rated = names.filter_map(|name| {
