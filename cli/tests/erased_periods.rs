@@ -184,6 +184,18 @@ fn an_erased_claim_ends_its_predecessor_after_the_undo_of_an_erased_import() {
 }
 
 #[test]
+fn undoing_an_addition_brings_back_what_an_erased_value_had_hidden_only_beside_it() {
+    let node = NodeFolder::start();
+    import(&node, "ada,first", "--period 2020");
+    import(&node, "ada,wide", "--period 2019-2021");
+    import(&node, "ada,added", "--period 2020 --add");
+    erase_value(&node, "first");
+    assert_eq!(phones_by_year(&node), "wide added wide");
+    node.run("import --undo staff-3");
+    assert_eq!(phones_by_year(&node), "wide wide wide");
+}
+
+#[test]
 fn undoing_a_prune_brings_back_no_value_that_an_erased_one_had_replaced() {
     for is_whole_import in [false, true] {
         let node = NodeFolder::start();

@@ -75,7 +75,7 @@ impl<'a> QuestionErasure<'a> {
             groups.entry(group).or_default().push(one);
         }
         for ((edition, _, pruned), newer) in groups {
-            let Some((_, first)) = newer.iter().min_by_key(|(_, it)| it.received_at) else {
+            let Some(&(_, first)) = newer.iter().min_by_key(|(_, it)| it.received_at) else {
                 continue;
             };
             let mut older = self.open_to_notes(&newer);
@@ -83,7 +83,9 @@ impl<'a> QuestionErasure<'a> {
                 let is_held_down = self.is_dropped(*at) || gaps.contains_key(&it.id);
                 pruned.is_none_or(|cell| is_held_down || cell == cell_key(it))
             });
-            let mut replaced = (self.timeline).replaced_by(&indices(&newer), &indices(&older));
+            // What a claim replaces only thanks to an addition must return with that one's undo.
+            let newer = self.before_additions(&newer, &self.staying);
+            let mut replaced = self.timeline.replaced_by(&newer, &indices(&older));
             let mut own = match edition {
                 None => self.take_wholly_ended(&mut replaced, first),
                 Some(_) => Vec::new(),
@@ -107,7 +109,8 @@ impl<'a> QuestionErasure<'a> {
                 is_added(newer) || is_earlier_row(it, newer) || self.is_apart(it, newer)
             };
             let older = Vec::from_iter(self.staying.iter().filter(is_spared).map(|(at, _)| *at));
-            spared.extend((self.timeline.replaced_by(&[at], &older).iter()).map(|it| it.at));
+            let replaced = (self.timeline).replaced_by(&self.timeline.picked(&[at]), &older);
+            spared.extend(replaced.iter().map(|it| it.at));
             let shared = (self.staying.iter())
                 .filter(|(at, it)| !self.reasons.contains_key(at) && is_left_to_others(it, newer));
             spared.extend(shared.map(|(at, _)| *at));
@@ -115,7 +118,7 @@ impl<'a> QuestionErasure<'a> {
         if spared.is_empty() {
             return Vec::new();
         }
-        let claims = self.staying_claims();
+        let claims = self.before_additions(&self.staying, &self.going);
         let afterwards =
             QuestionTimeline::new(&claims, &self.question.context, self.question.how());
         let counting = afterwards.counting_periods().into_keys();
@@ -125,18 +128,22 @@ impl<'a> QuestionErasure<'a> {
         revived.iter().rev().map(|(_, it)| it.id).collect()
     }
 
-    /// The staying claims as a lens will see them: without the timestamp of an erased addition.
-    fn staying_claims(&self) -> Vec<StoredClaim<'a>> {
-        let added = self.going.iter().filter(|(_, it)| is_added(it));
+    /// Views `claims` without the later timestamp that `additions` have given to their cells.
+    fn before_additions(
+        &self,
+        claims: &[PlacedClaim<'a>],
+        additions: &[PlacedClaim<'a>],
+    ) -> Vec<StoredClaim<'a>> {
+        let added = additions.iter().filter(|(_, it)| is_added(it));
         let added_cells = BTreeSet::from_iter(added.map(|(_, it)| cell_key(it)));
-        let mut claims = self.timeline.picked(&indices(&self.staying));
-        for (claim, (_, view)) in claims.iter_mut().zip(&self.staying) {
+        let mut stored = self.timeline.picked(&indices(claims));
+        for (claim, (_, view)) in stored.iter_mut().zip(claims) {
             let signed = (view.confirmed.as_ref()).and_then(|it| Timestamp::from_ms(it.timestamp));
             if let Some(signed) = signed.filter(|_| added_cells.contains(&cell_key(view))) {
                 claim.timestamp = signed;
             }
         }
-        claims
+        stored
     }
 
     /// The going claims that replace others, or would if the claims after them were taken back.
