@@ -1588,10 +1588,15 @@ const SUMMER_RULE = new RegExp(
     ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
 
-/** A text that ends with a time of day, or has none. An offset after the time does not match. */
-const CLOCK_TIME = /[t\s]\d\d?:\d\d?(:[\d.]+)?\s?([ap]m)?( \d{4})?$|^[^:]*\d[^:]*$/i;
-/** A text with the name or the offset of a zone, or an ISO date, which `Date` reads in UTC. */
-const ZONED_TIME = /(^|[^a-z])(z|utc?|gmt|[ecmp][sd]t)(?![a-z])|\s[-+]\d|^[-+]?\d+(-\d\d){0,2}$/i;
+/** A time with the name or the offset of a zone, or an ISO date, which `Date` reads in UTC. */
+const ZONED_TIME = new RegExp(
+  [
+    /(^|[^a-z])(z|utc?|gmt|[ecmp][sd]t)(?![a-z])/,
+    /(\s|:[\d.]+|[ap]m)[-+]\d/,
+    /^([-+]\d{6}|\d{4})(-\d\d){0,2}$/,
+  ].map(({ source }) => source).join("|"),
+  "i",
+);
 
 /** @typedef {(ms: number) => number} ZoneClock how far a zone is ahead of UTC at a time */
 /** @typedef {{ name: string, aheadMs: ZoneClock }} UnnamedZone with its name for requests */
@@ -1771,7 +1776,7 @@ function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
   const zone = unnamedZone();
-  const isLocal = zone && typeof time === "string" && CLOCK_TIME.test(time) &&
+  const isLocal = zone && typeof time === "string" && place < 0 &&
     !ZONED_TIME.test(time);
   if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zone?.aheadMs ?? namedClock;
