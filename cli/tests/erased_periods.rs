@@ -196,6 +196,20 @@ fn undoing_an_addition_brings_back_what_an_erased_value_had_hidden_only_beside_i
 }
 
 #[test]
+fn an_erasure_beside_an_addition_ends_no_value_that_its_own_file_had_too() {
+    let node = NodeFolder::start();
+    for rows in ["ada,2020,kept", "ada,2020,kept\nada,2019-2021,wide"] {
+        node.write("staff.csv", &format!("id,year,phone\n{rows}\n"));
+        node.run(&format!("{IMPORT} --period {{year}}"));
+    }
+    import(&node, "ada,added", "--period 2019-2021 --add");
+    let done = erase_value(&node, "wide");
+    assert_eq!(done["may_count_again"], json!([id_of_value(&node, "kept")]));
+    node.run("import --undo staff-3");
+    assert_eq!(phones_by_year(&node), "- kept -");
+}
+
+#[test]
 fn undoing_a_prune_brings_back_no_value_that_an_erased_one_had_replaced() {
     for is_whole_import in [false, true] {
         let node = NodeFolder::start();

@@ -22,8 +22,9 @@ impl QuestionTimeline<'_> {
     /// Finds the periods in which one of the claims `newer` replaces each of the claims `older`,
     /// whether or not any of them is retracted or dropped. Times at which an older claim counts
     /// are left out.
-    pub fn replaced_by(&self, newer: &[StoredClaim<'_>], older: &[usize]) -> Vec<ReplacedClaim> {
+    pub fn replaced_by(&self, newer: &[usize], older: &[usize]) -> Vec<ReplacedClaim> {
         let context = self.unjudged_context();
+        let newer = self.picked(newer);
         let mut replaced = BTreeMap::<usize, Vec<Validity>>::new();
         for (at, claim) in older.iter().zip(self.picked(older)) {
             let rivals = newer.iter().filter(|it| {

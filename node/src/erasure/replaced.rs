@@ -6,12 +6,12 @@
 use crate::erasure::claim::{cell_key, mark, signer};
 use crate::erasure::notes::DatedNotes;
 use api::database::ClaimView;
+use model::RecordId;
 use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart};
-use model::lens::{ExclusionReason, StoredClaim};
+use model::lens::ExclusionReason;
 use model::record::{CellKey, PrunedCells, TableEdition, Validity};
 use model::timeline::{QuestionTimeline, ReplacedClaim};
-use model::{RecordId, Timestamp};
 use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,6 +64,7 @@ impl<'a> QuestionErasure<'a> {
         let mut notes = self.superseded_notes();
         notes.extend(self.cell_notes());
         let gaps = &self.question.context.editions.gaps;
+        let added_cells = self.added_cells();
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         let live = (self.staying.iter()).filter(|(at, _)| self.is_upheld(*at));
         let live_cells = BTreeSet::from_iter(live.map(|(_, it)| cell_key(it)));
@@ -71,10 +72,11 @@ impl<'a> QuestionErasure<'a> {
             // A pruned claim replaces only those that would return together with it.
             let pruned =
                 Some(cell_key(claim)).filter(|it| self.is_dropped(at) && !live_cells.contains(it));
-            let group = (mark(claim).map(|it| it.edition), name(claim), pruned);
+            let added = Some(cell_key(claim)).filter(|it| added_cells.contains(it));
+            let group = (mark(claim).map(|it| it.edition), name(claim), pruned, added);
             groups.entry(group).or_default().push(one);
         }
-        for ((edition, _, pruned), newer) in groups {
+        for ((edition, _, pruned, added), newer) in groups {
             let Some(&(_, first)) = newer.iter().min_by_key(|(_, it)| it.received_at) else {
                 continue;
             };
@@ -83,9 +85,10 @@ impl<'a> QuestionErasure<'a> {
                 let is_held_down = self.is_dropped(*at) || gaps.contains_key(&it.id);
                 pruned.is_none_or(|cell| is_held_down || cell == cell_key(it))
             });
-            // What a claim replaces only thanks to an addition must return with that one's undo.
-            let newer = self.before_additions(&newer, &self.staying);
-            let mut replaced = self.timeline.replaced_by(&newer, &indices(&older));
+            older.retain(|(_, it)| added.is_none_or(|cell| cell == cell_key(it)));
+            let mut replaced = self
+                .timeline
+                .replaced_by(&indices(&newer), &indices(&older));
             let mut own = match edition {
                 None => self.take_wholly_ended(&mut replaced, first),
                 Some(_) => Vec::new(),
@@ -100,50 +103,51 @@ impl<'a> QuestionErasure<'a> {
         notes
     }
 
-    /// The replaced claims that will count again, the newest first: the earlier rows of a series,
-    /// and those that some read has as counting already, or that still count for a co-author.
+    /// The claims that no note ends and that may count again, the newest first: the earlier rows of
+    /// a series, those that some read or some co-author has as counting, and those beside
+    /// additions.
     pub(super) fn not_ended(&self) -> Vec<RecordId> {
-        let mut spared = BTreeSet::new();
+        let added_cells = self.added_cells();
+        let (mut spared, mut revived) = (BTreeSet::new(), BTreeSet::new());
         for (at, newer) in self.in_force() {
-            let is_spared = |(_, it): &&PlacedClaim<'_>| {
-                is_added(newer) || is_earlier_row(it, newer) || self.is_apart(it, newer)
-            };
+            let is_spared =
+                |(_, it): &&PlacedClaim<'_>| is_earlier_row(it, newer) || self.is_apart(it, newer);
             let older = Vec::from_iter(self.staying.iter().filter(is_spared).map(|(at, _)| *at));
-            let replaced = (self.timeline).replaced_by(&self.timeline.picked(&[at]), &older);
-            spared.extend(replaced.iter().map(|it| it.at));
+            spared.extend(
+                self.timeline
+                    .replaced_by(&[at], &older)
+                    .iter()
+                    .map(|it| it.at),
+            );
             let shared = (self.staying.iter())
                 .filter(|(at, it)| !self.reasons.contains_key(at) && is_left_to_others(it, newer));
             spared.extend(shared.map(|(at, _)| *at));
+            let beside_additions = self.staying.iter().filter(|(at, it)| {
+                let cells = [cell_key(it), cell_key(newer)];
+                cells.iter().any(|cell| added_cells.contains(cell))
+                    && self.is_upheld(*at)
+                    && may_replace_in_other_cell(newer, it)
+            });
+            revived.extend(beside_additions.map(|(at, _)| *at));
         }
-        if spared.is_empty() {
-            return Vec::new();
+        if !spared.is_empty() {
+            let claims = self.timeline.picked(&indices(&self.staying));
+            let (context, how) = (&self.question.context, self.question.how());
+            let counting = QuestionTimeline::new(&claims, context, how).counting_periods();
+            let counting = counting.into_keys().filter_map(|at| self.staying.get(at));
+            revived.extend(counting.map(|(at, _)| *at).filter(|at| spared.contains(at)));
         }
-        let claims = self.before_additions(&self.staying, &self.going);
-        let afterwards =
-            QuestionTimeline::new(&claims, &self.question.context, self.question.how());
-        let counting = afterwards.counting_periods().into_keys();
-        let counting = counting.filter_map(|at| self.staying.get(at));
-        let mut revived = Vec::from_iter(counting.filter(|(at, _)| spared.contains(at)));
-        revived.sort_by_key(|(_, it)| it.assertion.timestamp);
-        revived.iter().rev().map(|(_, it)| it.id).collect()
+        let mut named = Vec::from_iter(self.staying.iter().filter(|(at, _)| revived.contains(at)));
+        named.sort_by_key(|(_, it)| it.assertion.timestamp);
+        named.iter().rev().map(|(_, it)| it.id).collect()
     }
 
-    /// Views `claims` without the later timestamp that `additions` have given to their cells.
-    fn before_additions(
-        &self,
-        claims: &[PlacedClaim<'a>],
-        additions: &[PlacedClaim<'a>],
-    ) -> Vec<StoredClaim<'a>> {
-        let added = additions.iter().filter(|(_, it)| is_added(it));
-        let added_cells = BTreeSet::from_iter(added.map(|(_, it)| cell_key(it)));
-        let mut stored = self.timeline.picked(&indices(claims));
-        for (claim, (_, view)) in stored.iter_mut().zip(claims) {
-            let signed = (view.confirmed.as_ref()).and_then(|it| Timestamp::from_ms(it.timestamp));
-            if let Some(signed) = signed.filter(|_| added_cells.contains(&cell_key(view))) {
-                claim.timestamp = signed;
-            }
-        }
-        stored
+    /// The cells to which `--add` has added. That gives all their claims a later timestamp, until
+    /// it is undone, so the lens cannot say what they replace in other cells.
+    fn added_cells(&self) -> BTreeSet<CellKey> {
+        let all = self.going.iter().chain(&self.staying);
+        let added = all.filter(|(_, it)| is_added(it));
+        added.map(|(_, it)| cell_key(it)).collect()
     }
 
     /// The going claims that replace others, or would if the claims after them were taken back.
@@ -347,6 +351,18 @@ fn is_earlier_row(older: &ClaimView, newer: &ClaimView) -> bool {
         own.role != ClaimRole::Replaces || mark(older).is_some_and(|it| it.edition == own.edition)
     };
     mark(newer).is_some_and(continues) && cell_key(older) == cell_key(newer)
+}
+
+/// Whether `older` is the source's claim for another period that overlaps, and was signed earlier.
+fn may_replace_in_other_cell(newer: &ClaimView, older: &ClaimView) -> bool {
+    let signed_ms = |it: &ClaimView| {
+        (it.confirmed.as_ref()).map_or(it.assertion.timestamp.ms(), |own| own.timestamp)
+    };
+    let (its, own) = (&older.assertion, &newer.assertion);
+    is_of_authors(older, newer)
+        && cell_key(older) != cell_key(newer)
+        && signed_ms(older) < signed_ms(newer)
+        && its.validity.overlap(own.validity).is_some()
 }
 
 /// Whether only some authors of `older` have moved on with `newer`.
