@@ -24,7 +24,7 @@ const MISSING_SOURCES_MAX: usize = 100_000;
 /// Estimated size of a missing source's entry.
 const MISSING_SOURCE_BYTES: usize = 56;
 /// Estimated memory use of one author's tally in a `DisputeLedger`.
-const AUTHOR_BYTES: usize = 400;
+const AUTHOR_BYTES: usize = 500;
 /// Estimated size of a single-author question's entry.
 const LONE_ANSWER_BYTES: usize = 24;
 
@@ -47,6 +47,8 @@ pub(crate) struct DisputeLedger {
     witnesses: BTreeSet<(u64, AuthorNumber)>,
     /// The authors who have lost that claim since the pass met them.
     unwitnessed: BTreeSet<AuthorNumber>,
+    /// Whether an author has stopped citing its source since the pass began, and may cite another.
+    doubts_a_source: bool,
     /// The sources that were cited but not stored when claims were read, since the last pass began.
     missing_sources: BTreeSet<RecordId>,
     pass: u16,
@@ -79,6 +81,8 @@ pub(crate) struct FoundSide<A = AgentId> {
 #[derive(Debug)]
 struct KnownAuthor {
     tally: AuthorTally,
+    /// The first question on which a claim of the author counts that cites `tally.source`.
+    cited_on: Option<Question>,
     pass: u16,
 }
 
@@ -181,6 +185,7 @@ impl DisputeLedger {
         self.missing_sources.clear();
         self.witnesses.clear();
         self.unwitnessed.clear();
+        self.doubts_a_source = false;
     }
 
     pub(super) fn end_pass(&mut self) {
@@ -211,12 +216,17 @@ impl DisputeLedger {
         };
         self.checked += 1;
         periods.iter().for_each(|it| self.note_missing_sources(it));
+        let citing = self.forget_citations(question, periods);
         let mut authors = BTreeSet::new();
         for claim in periods.iter().flat_map(|answer| answer.candidates()) {
             for author in claim.assertion.authors.as_slice() {
                 authors.extend(self.meet(*author, claim.assertion.source_hash, question));
             }
         }
+        let mut citing = citing
+            .iter()
+            .filter_map(|it| self.authors.get(*it as usize));
+        self.doubts_a_source |= citing.any(|it| it.cited_on.is_none());
         let hash = hash_of(question);
         let witnessed = self.witnesses.range((hash, 0)..=(hash, AuthorNumber::MAX));
         let witnessed = witnessed.map(|(_, author)| author);
@@ -233,8 +243,28 @@ impl DisputeLedger {
         }
     }
 
-    /// Whether an author may have no claim left. Questions on which several authors agree are not
-    /// kept, so only a pass can tell.
+    /// Returns the authors whose source was taken from `question`, which must be found anew.
+    fn forget_citations(
+        &mut self,
+        question: &Question,
+        periods: &[Arc<ResolvedQuestion>],
+    ) -> Vec<AuthorNumber> {
+        let mut citing = Vec::new();
+        let claims = periods.iter().flat_map(|it| &it.claims);
+        for id in claims.flat_map(|it| it.assertion.authors.as_slice()) {
+            if let Some(&number) = self.numbers.get(id)
+                && let Some(author) = self.authors.get_mut(number as usize)
+                && author.pass == self.pass
+                && author.cited_on.take_if(|it| it == question).is_some()
+            {
+                citing.push(number);
+            }
+        }
+        citing
+    }
+
+    /// Whether an author may have no claim left, or another source. Questions on which several
+    /// authors agree are not kept, so only a pass can tell.
     pub(super) fn doubts_an_author(&self) -> bool {
         let is_alone = |number: &AuthorNumber| {
             let author = self.authors.get(*number as usize);
@@ -247,7 +277,7 @@ impl DisputeLedger {
         {
             doubted.remove(&side.author);
         }
-        !doubted.is_empty()
+        !doubted.is_empty() || self.doubts_a_source
     }
 
     fn note_missing_sources(&mut self, answer: &ResolvedQuestion) {
@@ -308,17 +338,20 @@ impl DisputeLedger {
                     decides: 0,
                     alone: 0,
                 },
+                cited_on: None,
                 pass: self.pass.wrapping_sub(1),
             });
         }
         let number = self.number(&id)?;
         let author = self.authors.get_mut(number as usize)?;
         if std::mem::replace(&mut author.pass, self.pass) != self.pass {
-            author.tally.source = source;
+            (author.tally.source, author.cited_on) = (None, None);
             self.unrated.insert(id, question.clone());
             self.witnesses.insert((hash_of(question), number));
         }
-        author.tally.source = author.tally.source.or(source);
+        if source.is_some() && author.cited_on.as_ref().is_none_or(|it| question < it) {
+            (author.tally.source, author.cited_on) = (source, Some(question.clone()));
+        }
         Some(number)
     }
 

@@ -74,6 +74,8 @@ fn all_reads_agree_after_the_histories_of_fixed_faults() {
         "ours/dispute/1 ours/source/1",
         // The list of authors kept one whose last claim no longer counted.
         "ours/dispute/1 ours/quarantine/1",
+        // An author kept the source of a claim that it had replaced.
+        "ours/decision/166 ours/dispute/253 ours/source/245 ours/assertion/609",
         // An idle node answered with a value that had ended.
         "ours/endingvalue/1 ours/wait/1",
         // The value that an erased one had replaced counted again.
