@@ -334,6 +334,22 @@ fn a_file_that_adds_a_stored_value_replaces_nothing_once_that_value_is_undone() 
 }
 
 #[test]
+fn an_addition_for_a_period_neither_ends_nor_revives_a_value_without_one() {
+    for (earlier, added, expected) in [
+        (["--period 2019", ""], "first", "second second"),
+        (["", "--period 2019"], "second", "- -"),
+        (["", "--period 2019"], "more", "- -"),
+    ] {
+        let node = NodeFolder::start();
+        import(&node, "ada,first", earlier[0]);
+        import(&node, "ada,second", earlier[1]);
+        import(&node, &format!("ada,{added}"), "--period 2019 --add");
+        let phones = phones_by_year(&node);
+        assert_eq!(phones.split_once(' ').unwrap().1, expected, "{added}");
+    }
+}
+
+#[test]
 fn an_erased_import_with_periods_still_ends_the_values_without_one() {
     let node = NodeFolder::start();
     import(&node, "ada,old bob,b", "");

@@ -357,11 +357,8 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     let Some((first, named)) = cells.split_first_mut() else {
         return;
     };
-    let holders = named.iter().filter_map(|it| it.state.holder);
-    let replacing = holders.filter(|it| it.role != Some(ClaimRole::Adds));
-    let latest = replacing
-        .filter_map(|it| it.complete)
-        .max_by_key(|it| it.id);
+    let stating = named.iter().filter_map(|it| it.state.stated_by);
+    let latest = stating.max_by_key(|it| it.id);
     let is_unnamed = first.claims.iter().any(|it| it.cell.period.is_empty());
     if let Some(latest) = latest.filter(|_| is_unnamed)
         && Some(latest.id) > first.state.holder.map(|it| it.id)

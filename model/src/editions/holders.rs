@@ -52,6 +52,8 @@ pub struct SourceEditions<'s> {
 pub(super) struct CellState<'s> {
     /// The latest edition that has the cell, unless a later one prunes it.
     pub holder: Option<CellHolder<'s>>,
+    /// The latest edition that has stated the cell, and not only added to it.
+    pub stated_by: Option<&'s CompleteEdition>,
     /// The claims that the holder has, as indices into the cell's claims.
     pub held: Vec<usize>,
     /// Whether an edition pruned the claims that are not held.
@@ -275,8 +277,9 @@ impl<'s> SourceEditions<'s> {
                 }
                 let adds = self.adds_to_others(keeper, cell, &kept);
                 state.hold(keeper.id, Some(keeper), adds.then_some(ClaimRole::Adds));
-                state.held.extend(kept);
+                state.held.extend(&kept);
                 if !adds {
+                    state.stated_by = self.stated_before(keeper, cell, &kept, &skipped);
                     break;
                 }
                 (waiting, before) = (signer, Some(keeper.id));
@@ -295,6 +298,7 @@ impl<'s> SourceEditions<'s> {
                 break;
             }
             state.hold(mark.edition, complete, Some(mark.role));
+            state.stated_by = complete.filter(|_| mark.role != ClaimRole::Adds);
             if let (ClaimRole::Extends, Some(complete)) = (mark.role, complete) {
                 let inherited = cell.inheritance(Some(complete), complete.adopts_until);
                 state.held.extend(inherited.claims);
@@ -308,6 +312,32 @@ impl<'s> SourceEditions<'s> {
         }
         cell.drop_repeated(&mut state.held);
         state
+    }
+
+    /// The latest edition up to `keeper` that has stated the claims which it has `kept`.
+    fn stated_before(
+        &mut self,
+        keeper: &'s CompleteEdition,
+        cell: CellClaims<'_, 's, '_>,
+        kept: &[usize],
+        skipped: &[EditionId],
+    ) -> Option<&'s CompleteEdition> {
+        if keeper.edition.keeping != KeptCells::Added {
+            return Some(keeper);
+        }
+        let kept = kept.iter().filter_map(|at| cell.claims.get(*at));
+        let signer = (kept.filter(|it| !it.is_added()).map(SourceClaim::edition)).max()?;
+        let range = EditionRange {
+            after: signer,
+            before: Some(keeper.id),
+            skipped,
+        };
+        let listing = cell.listing(CellList::Kept);
+        let mut stating = listing.filter(|it| it.edition.keeping != KeptCells::Added);
+        let listed = stating.find(|it| range.contains(it.id) && self.is_in_force(it));
+        let scoped = self.scoped_keeper(cell, range).map(|(it, _)| it);
+        let signed = signer.and_then(|id| self.lineage.find(id));
+        (signed.into_iter().chain(listed).chain(scoped)).max_by_key(|it| it.id)
     }
 
     /// Whether `keeper` adds the claims that it has `kept` to others of the cell. That shows only
@@ -340,6 +370,17 @@ impl<'s> SourceEditions<'s> {
             let kept = cell.inheritance(Some(edition), edition.adopts_until);
             latest = kept.has_cell().then_some((edition, kept.claims));
         }
+        range.after = range.after.max(latest.as_ref().map(|(it, _)| it.id));
+        self.scoped_keeper(cell, range).or(latest)
+    }
+
+    /// Like [`Self::keeper`], among the editions that keep the cell without listing it.
+    fn scoped_keeper(
+        &mut self,
+        cell: CellClaims<'_, 's, '_>,
+        mut range: EditionRange<'_>,
+    ) -> Option<(&'s CompleteEdition, Vec<usize>)> {
+        let mut latest = None::<(&CompleteEdition, _)>;
         let groups = self.lineage.scopes(cell.claims.first()?.cell);
         for (_, mut group) in groups.filter(|(effect, _)| *effect == ScopeEffect::Keeps) {
             range.after = range.after.max(latest.as_ref().map(|(it, _)| it.id));
