@@ -627,15 +627,9 @@ test("today begins when a rule's clocks say so", async (context) => {
   }
   process.env.TZ = rules[0];
   const bob = new Memory(url, key);
-  const spellings = ["2020-07-15T10:00", "2020/07/15 10:0:0", "July 15, 2020 10:00"];
-  const zoned = [
-    "2020-07-15T08:00Z",
-    "Jul 15 2020 EST 03:00",
-    "Wed Jul 15 08:00:00 UTC 2020",
-    "7/15/2020 5:00 AM -03:00",
-    "Wed Jul 15 05:00:00 2020 -0300",
-  ];
-  for (const time of [...spellings, ...zoned]) {
+  const written = new Date(Date.UTC(2020, 6, 15, 8)).toLocaleString("en-US");
+  const zoned = ["2020-07-15T08:00Z", "7/15/2020 5:00 AM -03:00", "Wed Jul 15 05:00:00 2020 -0300"];
+  for (const time of ["2020-07-15T10:00", "2020-07-15 10:0:0", written, ...zoned]) {
     await bob.say("a://time", time, "in", { valid_from: time });
     assert.equal((await bob.ask("a://time", time)).winner.valid_from, Date.UTC(2020, 6, 15, 8));
   }

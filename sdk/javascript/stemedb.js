@@ -1588,15 +1588,8 @@ const SUMMER_RULE = new RegExp(
     ";([JM]?[.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
 );
 
-/** A time with the name or the offset of a zone, or an ISO date, which `Date` reads in UTC. */
-const ZONED_TIME = new RegExp(
-  [
-    /(^|[^a-z])(z|utc?|gmt|[ecmp][sd]t)(?![a-z])/,
-    /(\s|:[\d.]+|[ap]m)[-+]\d/,
-    /^([-+]\d{6}|\d{4})(-\d\d){0,2}$/,
-  ].map(({ source }) => source).join("|"),
-  "i",
-);
+/** An ISO time without an offset. `Date` may have written any other text, so it must read that. */
+const LOCAL_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d?:[\d:.]+$/i;
 
 /** @typedef {(ms: number) => number} ZoneClock how far a zone is ahead of UTC at a time */
 /** @typedef {{ name: string, aheadMs: ZoneClock }} UnnamedZone with its name for requests */
@@ -1747,6 +1740,7 @@ function parseZoneFile(file) {
  * by name. None if no zone agrees around the present.
  * @param {ZoneClock} aheadMs @param {number[]} times when the clocks may change */
 function nameLike(aheadMs, times) {
+  const AGREEMENT_MIN = 0.9;
   const yearMs = 366 * DAY_MS;
   const tried = times.flatMap((ms) => [ms, ms - 1000])
     .filter((ms) => ms > 0 && ms < Date.now() + yearMs).sort((one, other) => other - one);
@@ -1765,8 +1759,8 @@ function nameLike(aheadMs, times) {
     if (agreeing.length || ms > Date.now() - yearMs) formats = agreeing;
     if (!agreeing.length) break;
   }
-  // A file may be newer than the zones that Node.js has.
-  const rivalAgreement = formats.length ? agreement(formats[0]) : 0.9 * tried.length;
+  // A file may be newer than the zones that Node.js has, and then differs in a few years.
+  const rivalAgreement = formats.length ? agreement(formats[0]) : AGREEMENT_MIN * tried.length;
   return ownAgreement >= rivalAgreement ? zoneName() : formats[0]?.resolvedOptions().timeZone;
 }
 
@@ -1776,8 +1770,7 @@ function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
   const zone = unnamedZone();
-  const isLocal = zone && typeof time === "string" && place < 0 &&
-    !ZONED_TIME.test(time);
+  const isLocal = zone && typeof time === "string" && LOCAL_TIME.test(time);
   if (place < 0 && !isLocal) return new Date(time).getTime();
   const aheadMs = zone?.aheadMs ?? namedClock;
   const onClocks = isLocal
