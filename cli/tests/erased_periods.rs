@@ -158,17 +158,70 @@ fn a_file_states_its_value_again_where_an_erased_one_had_replaced_it() {
 }
 
 #[test]
-fn erasing_an_added_value_leaves_the_source_as_it_was_before_and_says_so() {
+fn erasing_an_added_value_leaves_the_rest_of_its_list_until_the_import_is_undone() {
     let node = NodeFolder::start();
     import(&node, "ada,wide", "--period 2019-2021");
     import(&node, "ada,narrow", "--period 2019");
     import(&node, "ada,added", "--period 2019-2021 --add");
-    let done = erase_value(&node, "added");
+    assert!(erase_value(&node, "added")["may_count_again"].is_null());
+    assert_eq!(phones_by_year(&node), "wide wide wide");
+    node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "narrow wide wide");
-    assert_eq!(
-        done["may_count_again"],
-        json!([id_of_value(&node, "narrow")])
-    );
+}
+
+/// Imports files with values for periods, which are written like `2020,a 2019-2021,b`.
+fn import_periods(node: &NodeFolder, files: &[&str]) {
+    for file in files {
+        let rows = String::from_iter(file.split(' ').map(|it| format!("ada,{it}\n")));
+        node.write("staff.csv", &format!("id,year,phone\n{rows}"));
+        node.run(&format!("{IMPORT} --period {{year}}"));
+    }
+}
+
+#[test]
+fn a_kept_value_keeps_its_rank_when_the_rest_of_its_file_is_erased() {
+    for is_whole_import in [false, true] {
+        let node = NodeFolder::start();
+        let files = [
+            "2019-2021,kept",
+            "2020-2022,old",
+            "2019-2021,kept 2020,secret",
+        ];
+        import_periods(&node, &files);
+        match is_whole_import {
+            true => drop(node.run("record erase --import staff-3 --yes")),
+            false => drop(erase_value(&node, "secret")),
+        }
+        assert_eq!(phones_by_year(&node), "kept kept kept");
+    }
+}
+
+#[test]
+fn an_erasure_takes_no_value_of_its_own_file_from_a_later_undo() {
+    let both = "2019-2021,kept 2020,secret";
+    for files in [
+        &[both, "2019-2021,later 2020,secret"][..],
+        &["2019-2021,kept", both, "2019-2021,kept 2018,other"],
+    ] {
+        let node = NodeFolder::start();
+        import_periods(&node, files);
+        erase_value(&node, "secret");
+        node.run(&format!("import --undo staff-{}", files.len()));
+        assert_eq!(phones_by_year(&node), "kept kept kept", "{files:?}");
+    }
+}
+
+#[test]
+fn an_erased_import_names_the_later_claims_that_it_had_outranked_as_a_kept_cell() {
+    let node = NodeFolder::start();
+    let files = [
+        "2020-2022,secret",
+        "2021,later",
+        "2020-2022,secret 2020,other",
+    ];
+    import_periods(&node, &files);
+    let said = node.run("record erase --import staff-1 --yes");
+    assert!(said.contains(&id_of_value(&node, "later")), "{said}");
 }
 
 #[test]
@@ -198,10 +251,7 @@ fn undoing_an_addition_brings_back_what_an_erased_value_had_hidden_only_beside_i
 #[test]
 fn an_erasure_beside_an_addition_ends_no_value_that_its_own_file_had_too() {
     let node = NodeFolder::start();
-    for rows in ["ada,2020,kept", "ada,2020,kept\nada,2019-2021,wide"] {
-        node.write("staff.csv", &format!("id,year,phone\n{rows}\n"));
-        node.run(&format!("{IMPORT} --period {{year}}"));
-    }
+    import_periods(&node, &["2020,kept", "2020,kept 2019-2021,wide"]);
     import(&node, "ada,added", "--period 2019-2021 --add");
     let done = erase_value(&node, "wide");
     assert_eq!(done["may_count_again"], json!([id_of_value(&node, "kept")]));

@@ -83,6 +83,7 @@ impl<'s> SourceEditions<'s> {
         let cells = self.decide(own);
         let timestamps = timestamps(&cells);
         for (cell, timestamp) in cells.iter().zip(timestamps) {
+            let timestamp = timestamp.max(self.restated_at(cell));
             let is_joined = self.hold(cell, timestamp, question);
             self.drop_others(cell, timestamp, question);
             let completed = cell.state.rests_on.iter().map(|it| it.completed_at);
@@ -135,6 +136,20 @@ impl<'s> SourceEditions<'s> {
             end_claims_without_period(named);
         }
         cells
+    }
+
+    /// The timestamp that the held claims had from a later edition's claim that is erased.
+    fn restated_at(&mut self, cell: &DecidedCell<'_, '_, '_>) -> Option<Timestamp> {
+        let lineage = self.lineage;
+        let restated = Some(&lineage.notes.restated).filter(|it| !it.is_empty())?;
+        let editions = restated.get(&cell.claims.first()?.cell.key())?;
+        let signer = cell.held().map(SourceClaim::edition).max()?;
+        let later = editions.iter().filter(|id| Some(**id) > signer);
+        let standing = later.filter(|id| self.stands(**id, &[]));
+        let restated_at = standing
+            .filter_map(|id| lineage.edition(*id)?.earliest)
+            .max()?;
+        cell.latest_held().max(Some(restated_at))
     }
 
     /// Dates the claims that a cell's holder has, and gives them `timestamp` if there is one.

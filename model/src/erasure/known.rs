@@ -48,6 +48,8 @@ pub struct SourceNotes {
     dated: BTreeSet<(Stamp, ErasureNote)>,
     /// The cells in which an edition had signed a claim that is erased.
     pub replaced: BTreeSet<(CellKey, EditionId)>,
+    /// For each cell, the editions that had stated it together with a claim that is erased.
+    pub restated: BTreeMap<CellKey, BTreeSet<EditionId>>,
     /// The editions whose claims are all erased.
     pub erased: BTreeSet<EditionId>,
     /// The files of those editions.
@@ -314,6 +316,9 @@ impl SourceNotes {
             | ErasureNote::Tier { .. } => {}
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
+            }
+            ErasureNote::RestatedCell { edition, cell, .. } => {
+                self.restated.entry(cell).or_default().insert(edition);
             }
             ErasureNote::EndedClaims { place, until, .. } => {
                 let known = self.ended.entry(place).or_default();

@@ -36,6 +36,16 @@ pub enum ErasureNote {
         /// The claim's cell.
         cell: CellKey,
     },
+    /// The earlier claims in a cell had the timestamp of an edition's claim that is erased, since
+    /// the edition had stated them together. They keep it.
+    RestatedCell {
+        /// The key that signed the erased claim.
+        signer: KeyStart,
+        /// The edition that the claim named.
+        edition: EditionId,
+        /// The cell of the earlier claims.
+        cell: CellKey,
+    },
     /// An erased claim that named no edition had replaced its source's claims in a place.
     EndedClaims {
         /// The key that signed the erased claim.
@@ -270,6 +280,7 @@ impl ErasureNote {
             Self::Hash(_)
             | Self::Rule(_)
             | Self::ReplacedCell { .. }
+            | Self::RestatedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Gap { .. }
@@ -292,6 +303,7 @@ impl ErasureNote {
             | Self::File { .. }
             | Self::Tier { .. } => Stamp::ZERO,
             Self::ReplacedCell { .. }
+            | Self::RestatedCell { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Gap { .. }
@@ -311,6 +323,7 @@ impl ErasureNote {
         match self {
             Self::Rule(ErasureRule::Import { signer, .. })
             | Self::ReplacedCell { signer, .. }
+            | Self::RestatedCell { signer, .. }
             | Self::EndedClaims { signer, .. }
             | Self::EndedClaim { signer, .. }
             | Self::Undone { signer, .. }
@@ -402,6 +415,11 @@ impl ErasureNote {
                 edition,
                 cell,
             } => (4, [&signer.0[..], &of_edition(edition), &cell.0].concat()),
+            Self::RestatedCell {
+                signer,
+                edition,
+                cell,
+            } => (15, [&signer.0[..], &of_edition(edition), &cell.0].concat()),
             Self::EndedClaims {
                 signer,
                 place,
@@ -501,6 +519,11 @@ impl ErasureNote {
                 period: fields.period()?,
                 edition: fields.take().filter(|_| kind == 14),
             },
+            15 => Self::RestatedCell {
+                signer: KeyStart(fields.take()?),
+                edition: fields.edition()?,
+                cell: CellKey(fields.take()?),
+            },
             _ => return None,
         })
     }
@@ -567,6 +590,11 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
         ErasureNote::Rule(ErasureRule::of_prefix(&subject, until)),
         ErasureNote::Rule(ErasureRule::Import { signer, edition }),
         ErasureNote::ReplacedCell {
+            signer,
+            edition,
+            cell: CellKey([3; 8]),
+        },
+        ErasureNote::RestatedCell {
             signer,
             edition,
             cell: CellKey([3; 8]),

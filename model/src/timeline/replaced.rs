@@ -21,20 +21,30 @@ pub struct ReplacedClaim {
 impl QuestionTimeline<'_> {
     /// Finds the periods in which one of the claims `newer` replaces each of the claims `older`,
     /// whether or not any of them is retracted or dropped. Times at which an older claim counts
-    /// are left out.
-    pub fn replaced_by(&self, newer: &[usize], older: &[usize]) -> Vec<ReplacedClaim> {
+    /// are left out. `is_meant` selects pairs, given the indices of the older and the newer claim.
+    pub fn replaced_by(
+        &self,
+        newer: &[usize],
+        older: &[usize],
+        is_meant: impl Fn(usize, usize) -> bool,
+    ) -> Vec<ReplacedClaim> {
         let context = self.unjudged_context();
-        let newer = self.picked(newer);
+        let rivals = Vec::from_iter(newer.iter().zip(self.picked(newer)));
         let mut replaced = BTreeMap::<usize, Vec<Validity>>::new();
         for (at, claim) in older.iter().zip(self.picked(older)) {
-            let rivals = newer.iter().filter(|it| {
-                it.timestamp >= claim.timestamp
-                    && it.authors.iter().any(|one| claim.authors.contains(one))
-            });
-            let shared = rivals.flat_map(|it| shared_periods(&claim, it).map(move |on| (it, on)));
-            for (rival, period) in shared {
-                if self.replaces(rival, &claim, period, &context) {
-                    replaced.entry(*at).or_default().push(period);
+            let is_own =
+                |it: &StoredClaim<'_>| it.authors.iter().any(|it| claim.authors.contains(it));
+            'rivals: for (rival_at, rival) in &rivals {
+                if rival.timestamp < claim.timestamp || !is_own(rival) {
+                    continue;
+                }
+                for period in shared_periods(&claim, rival) {
+                    if is_meant(*at, **rival_at) && self.replaces(rival, &claim, period, &context) {
+                        replaced.entry(*at).or_default().push(period);
+                        if period == claim.validity {
+                            break 'rivals;
+                        }
+                    }
                 }
             }
         }

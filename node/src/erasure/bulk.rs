@@ -5,7 +5,7 @@
 use crate::audit::SubjectDigest;
 use crate::erasure::Erasures;
 use crate::erasure::effects::not_read;
-use crate::erasure::import_effects::{SignedEdition, notes_on_import};
+use crate::erasure::import_effects::{SignedEdition, effects_of_import};
 use crate::erasure::models::{ErasedClaims, ModelText};
 use crate::erasure::subject::{count_record, names_of, not_listed};
 use crate::read::view::ReadView;
@@ -88,9 +88,9 @@ impl Erasures {
             signer: KeyStart::of(*signer),
             edition: *edition,
         }));
-        let effects = Box::pin(notes_on_import(&view, &signed)).await?;
+        let effects = Box::pin(effects_of_import(&view, &signed)).await?;
         if !order.dry_run {
-            self.note_together(effects).await?;
+            self.note_together(effects.notes).await?;
         }
         let notes = notes_on_files(&view, signed).await.map_err(not_read)?;
         self.take_notes(&notes, order.dry_run).await?;
@@ -98,6 +98,7 @@ impl Erasures {
         let ends_unchanged_cells = self.any_replaces_unlisted(editions).await?;
         Ok(SubjectErasure {
             ends_unchanged_cells,
+            may_count_again: (effects.not_ended.iter().map(RecordId::to_string)).collect(),
             has_later_editions: notes.iter().any(|it| matches!(it, ErasureNote::Hash(_))),
             ..self.erase_by(&rules, &[], order, records).await?
         })

@@ -4,19 +4,17 @@
 //! overlapping periods, so those are searched for, and get notes.
 
 use crate::erasure::claim::{mark, signer};
-use crate::erasure::effects::not_read;
+use crate::erasure::effects::{NAMED_MAX, not_read};
 use crate::erasure::notes::DatedNotes;
-use crate::erasure::questions::examine_page;
+use crate::erasure::questions::{editions_of, examine_page};
 use crate::erasure::replaced::QuestionErasure;
 use crate::read::view::ReadView;
-use api::database::{EraseError, QueryPlan, ReadError, SubmitError, ValidAt};
+use api::database::{EraseError, QueryPlan, SubmitError, ValidAt};
 use dates::{Period, PeriodStyle};
 use model::editions::{EditionId, EditionLineage};
 use model::lens::Rule;
 use model::record::TableEdition;
-use model::{AgentId, InputRefusal, RefusalCode, Stamp};
-use resolve::curation::GlobalView;
-use resolve::curation::editions::{AuthorEditions, EditionLookup};
+use model::{AgentId, InputRefusal, RecordId, RefusalCode};
 use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -32,12 +30,21 @@ const PAGE_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 /// One source's share of an import: the key that signed it, and its edition.
 pub(super) type SignedEdition = (AgentId, EditionId);
 
-/// Finds the notes that keep the claims ended which the editions of an import have replaced.
-pub(super) async fn notes_on_import(
+/// What the erasure of an import means for the claims that stay.
+#[derive(Default)]
+pub(super) struct ImportEffects {
+    /// The notes that keep the claims ended which it has replaced.
+    pub notes: DatedNotes,
+    /// The first of the replaced claims that may count again.
+    pub not_ended: Vec<RecordId>,
+}
+
+/// Reads the claims of an import's sources, as far as its editions do not say enough about them.
+pub(super) async fn effects_of_import(
     view: &ReadView,
     shares: &[SignedEdition],
-) -> Result<DatedNotes, EraseError> {
-    let mut notes = DatedNotes::new();
+) -> Result<ImportEffects, EraseError> {
+    let mut all = ImportEffects::default();
     for share @ (signer, edition) in shares.iter().copied() {
         let editions = editions_of(view, signer).await.map_err(not_read)?;
         let mut plan = QueryPlan {
@@ -50,46 +57,40 @@ pub(super) async fn notes_on_import(
         let mut has_more = needs_search(&editions.lineage, edition);
         while has_more {
             let editions = Arc::clone(&editions);
-            let examine = move |it: &LoadedQuestion<'_>| notes_on(it, &editions.lineage, share);
+            let examine = move |it: &LoadedQuestion<'_>| effects_on(it, &editions.lineage, share);
             let page = examine_page(view, plan.clone(), examine).await;
             let page = page.map_err(not_read)?;
             // The erasure itself reports the damaged records.
-            notes.extend(page.results.into_iter().flatten().flatten());
-            if notes.len() > NOTES_MAX {
+            for effects in page.results.into_iter().flatten() {
+                all.notes.extend(effects.notes);
+                all.not_ended.extend(effects.not_ended);
+            }
+            all.not_ended.truncate(NAMED_MAX);
+            if all.notes.len() > NOTES_MAX {
                 return Err(too_many_notes());
             }
             has_more = page.next.is_some();
             plan.after = page.next;
         }
     }
-    Ok(notes)
+    Ok(all)
 }
 
-async fn editions_of(view: &ReadView, signer: AgentId) -> Result<Arc<AuthorEditions>, ReadError> {
-    let standing = view.standing(Stamp::MAX).await?;
-    let read = view.read_store(move |reader, caches| {
-        let view = GlobalView {
-            reader,
-            caches,
-            standing: &standing,
-            as_of: Stamp::MAX,
-        };
-        Ok(EditionLookup::default().of(view, standing.identities.identity(signer))?)
-    });
-    read.await
-}
-
-fn notes_on(
+fn effects_on(
     question: &LoadedQuestion<'_>,
     lineage: &EditionLineage,
     (key, id): SignedEdition,
-) -> DatedNotes {
+) -> ImportEffects {
     if question.claims.len() < 2 {
-        return DatedNotes::new();
+        return ImportEffects::default();
     }
     let claims = question.views(0..question.claims.len());
     let goes = |claim: &_| signer(claim) == key && mark(claim).is_some_and(|it| it.edition == id);
-    (QuestionErasure::of(question, &claims, goes).within(lineage.edition(id))).notes()
+    let erasure = QuestionErasure::of(question, &claims, lineage, goes).of_whole(id);
+    ImportEffects {
+        notes: erasure.notes(),
+        not_ended: erasure.not_ended(),
+    }
 }
 
 /// Whether the edition `id` may have replaced claims that it does not list.

@@ -3,11 +3,14 @@
 use crate::read::page::{GatheredPage, gather_page};
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError};
-use model::Question;
+use model::{AgentId, Question, Stamp};
+use resolve::curation::GlobalView;
+use resolve::curation::editions::{AuthorEditions, EditionLookup};
 use resolve::error::ContextError;
 use resolve::lens_context::ClaimContext;
 use resolve::plan::WantedClaims;
 use resolve::question::LoadedQuestion;
+use std::sync::Arc;
 
 /// The results for the questions of one page, and the question after which the next begins.
 pub(super) struct ExaminedPage<Found> {
@@ -40,4 +43,22 @@ pub(super) async fn examine_page<Found: Send + 'static>(
         })
     });
     examined.await
+}
+
+/// Reads the editions of the source for which `signer` speaks.
+pub(super) async fn editions_of(
+    view: &ReadView,
+    signer: AgentId,
+) -> Result<Arc<AuthorEditions>, ReadError> {
+    let standing = view.standing(Stamp::MAX).await?;
+    let read = view.read_store(move |reader, caches| {
+        let view = GlobalView {
+            reader,
+            caches,
+            standing: &standing,
+            as_of: Stamp::MAX,
+        };
+        Ok(EditionLookup::default().of(view, standing.identities.identity(signer))?)
+    });
+    read.await
 }

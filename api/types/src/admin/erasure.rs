@@ -35,9 +35,8 @@ pub struct RecordErasure {
     /// Up to 100 other claims on the question that have the erased value, and are not erased.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
-    /// Up to 100 earlier claims of the source that may count again, since no note can end them:
-    /// the earlier rows of a series, and claims that were replaced only through an alias, from
-    /// within a superseded epoch, or by some of their authors.
+    /// Up to 100 earlier claims of the source that may count again, since no note can end them,
+    /// such as the earlier rows of a series.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub may_count_again: Vec<String>,
     /// True if another record on the question is damaged, so that only this claim is erased. Copies
@@ -141,6 +140,9 @@ pub struct SubjectErasure {
     /// Whether the import's table has later editions, which lose the cells that they kept from it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_editions: bool,
+    /// For an import: up to 100 claims that it had replaced, and that may count again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub may_count_again: Vec<String>,
     /// For a prefix, an import and `progress`: how many records the answering node has ever erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -64,11 +64,12 @@ impl BulkTarget {
         };
         let replaced = (!is_undone && !report.has_later_editions).then(|| {
             format!(
-                "The values that the import replaced stay ended, except the earlier rows of a \
-                 series. To bring them back: stemedb import --undo {}",
+                "The values that the import replaced stay ended. To bring them back: stemedb \
+                 import --undo {}",
                 harmless(&shell_word(name))
             )
         });
+        let revived = super::leftovers::revived_note(&report.may_count_again);
         let unchanged = (report.ends_unchanged_cells && !is_undone).then(|| {
             "The import does not say which cells it changed, so the earlier values end in all of \
              its cells."
@@ -82,7 +83,11 @@ impl BulkTarget {
         let others = "Votes, retractions and vectors of its claims go with them. Claims of other \
                       imports stay, even with the same values, and so do aliases and the names of \
                       its file and its columns.";
-        let notes = replaced.into_iter().chain(unchanged).chain(later);
+        let notes = replaced
+            .into_iter()
+            .chain(revived)
+            .chain(unchanged)
+            .chain(later);
         notes.chain([others.to_owned()]).collect()
     }
 }

@@ -101,8 +101,6 @@ pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Opti
 
 /// Names the other claims that have the value of an erased one, and those that count again.
 pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
-    let list =
-        |ids: &[String]| String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))));
     let note = |ids: &[String], fate: &str| {
         let count = counted(ids.len() as u64, "other claim");
         (!ids.is_empty()).then(|| format!("{fate} {count} with the same value:{}", list(ids)))
@@ -117,18 +115,23 @@ pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
          a claim that this one had replaced may count again: query the question once it is repaired"
             .to_owned()
     });
-    let revived = Some(&related.may_count_again).filter(|it| !it.is_empty());
-    let revived = revived.map(|ids| {
-        let count = counted(ids.len() as u64, "earlier claim");
-        format!(
-            "NOT ended: {count} of the source may count again; retract any that must not:{}",
-            list(ids)
-        )
-    });
+    let revived = revived_note(&related.may_count_again);
     [erased, staying, revived, unread]
         .into_iter()
         .flatten()
         .collect()
+}
+
+/// Names the claims that erased ones had replaced, and that may count again.
+pub(super) fn revived_note(ids: &[String]) -> Option<String> {
+    let count = counted(ids.len() as u64, "earlier claim");
+    let advice = "may count again; retract any that must not";
+    (!ids.is_empty()).then(|| format!("NOT ended: {count} of the source {advice}:{}", list(ids)))
+}
+
+/// Puts each id on a line of its own.
+fn list(ids: &[String]) -> String {
+    String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))))
 }
 
 /// Says what else may still name the subjects. `history` lists the files that are known to.
