@@ -197,11 +197,24 @@ fn a_kept_value_keeps_its_rank_when_the_rest_of_its_file_is_erased() {
 }
 
 #[test]
+fn a_value_without_a_period_stays_ended_by_a_kept_one_that_is_erased() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret", "--period 2020");
+    import(&node, "ada,undated", "");
+    import(&node, "ada,secret", "--period 2020");
+    erase_value(&node, "secret");
+    assert_eq!(phones_by_year(&node), "- - -");
+    node.run("import --undo staff-3");
+    assert_eq!(phones_by_year(&node), "undated undated undated");
+}
+
+#[test]
 fn an_erasure_takes_no_value_of_its_own_file_from_a_later_undo() {
     let both = "2019-2021,kept 2020,secret";
     for files in [
         &[both, "2019-2021,later 2020,secret"][..],
         &["2019-2021,kept", both, "2019-2021,kept 2018,other"],
+        &["2019-2021,kept", "2020,old", both, "2019-2021,later"],
     ] {
         let node = NodeFolder::start();
         import_periods(&node, files);
@@ -397,6 +410,15 @@ fn an_addition_for_a_period_neither_ends_nor_revives_a_value_without_one() {
         let phones = phones_by_year(&node);
         assert_eq!(phones.split_once(' ').unwrap().1, expected, "{added}");
     }
+}
+
+#[test]
+fn an_addition_without_a_period_brings_back_no_value_that_periods_had_ended() {
+    let node = NodeFolder::start();
+    import(&node, "ada,ended", "");
+    import(&node, "ada,dated", "--period 2019");
+    import(&node, "ada,added", "--add");
+    assert_eq!(table_with(&node, "--valid-at now"), "ada,added");
 }
 
 #[test]

@@ -144,7 +144,10 @@ impl<'s> SourceEditions<'s> {
         let restated = Some(&lineage.notes.restated).filter(|it| !it.is_empty())?;
         let editions = restated.get(&cell.claims.first()?.cell.key())?;
         let signer = cell.held().map(SourceClaim::edition).max()?;
-        let later = editions.iter().filter(|id| Some(**id) > signer);
+        let later = editions.iter().filter_map(|(id, was_in_effect)| {
+            let applies = *was_in_effect || cell.holder_id() == Some(*id);
+            (applies && Some(*id) > signer).then_some(id)
+        });
         let standing = later.filter(|id| self.stands(**id, &[]));
         let restated_at = standing
             .filter_map(|id| lineage.edition(*id)?.earliest)
@@ -375,15 +378,26 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     let stating = named.iter().filter_map(|it| it.state.stated_by);
     let latest = stating.max_by_key(|it| it.id);
     let is_unnamed = first.claims.iter().any(|it| it.cell.period.is_empty());
-    if let Some(latest) = latest.filter(|_| is_unnamed)
-        && Some(latest.id) > first.state.holder.map(|it| it.id)
-    {
-        first.state.rest_on(Some(latest));
-        first.state.rests_on.push(latest);
-        first.state.holder = None;
-        first.state.held.clear();
-        first.state.is_pruned = true;
+    let Some(latest) = latest.filter(|_| is_unnamed) else {
+        return;
+    };
+    let is_later = |id: Option<EditionId>| id >= Some(latest.id);
+    let stated_by = first.state.stated_by.map(|it| it.id);
+    let is_added_to = first.has_additions() && is_later(first.holder_id());
+    if is_later(stated_by) || (is_later(first.holder_id()) && !is_added_to) {
+        return;
     }
+    // A later addition stays, and brings back nothing that was ended before it.
+    let stays = |it: &SourceClaim<'_>| match it.is_marked() {
+        true => is_later(it.edition()),
+        false => !it.is_adopted(latest.adopts_until),
+    };
+    let DecidedCell { claims, state, .. } = first;
+    (state.held).retain(|at| is_added_to && claims.get(*at).is_some_and(stays));
+    state.holder.take_if(|_| !is_added_to);
+    state.rest_on(Some(latest));
+    state.rests_on.push(latest);
+    state.is_pruned = true;
 }
 
 /// The sorted indices of the cells that have claims valid at the same time as another cell's: under
@@ -392,12 +406,7 @@ fn overlapping(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<usize> {
     if cells.len() < 2 {
         return Vec::new();
     }
-    let spans = cells.iter().enumerate().flat_map(|(at, cell)| {
-        cell.claims.iter().map(move |it| {
-            let validity = it.claim.validity;
-            let from = validity.from().map_or(i64::MIN, ValidTime::ms);
-            (from, validity.to().map_or(i64::MAX, ValidTime::ms), at)
-        })
-    });
-    Vec::from_iter(super::overlapping_spans(spans.collect()))
+    let periods = (cells.iter().enumerate())
+        .flat_map(|(at, cell)| cell.claims.iter().map(move |it| (it.claim.validity, at)));
+    Vec::from_iter(super::overlapping_cells(periods))
 }

@@ -37,7 +37,7 @@ pub use table_cells::{ClaimExclusions, DatedDigest, TableCell};
 use crate::lens::{StoredClaim, clamped};
 use crate::record::{ArchivedAssertion, ClaimCell, Edition, Validity};
 use crate::timeline::PERIOD_META_KEY;
-use crate::{RecordId, Stamp, Timestamp};
+use crate::{RecordId, Stamp, Timestamp, ValidTime};
 use std::borrow::Borrow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -144,6 +144,18 @@ pub fn cell_of(claim: &ArchivedAssertion) -> ClaimCell<'_> {
         predicate: claim.predicate.as_str(),
         period: name.unwrap_or(crate::lens::NO_TEXT),
     }
+}
+
+/// Finds the cells that have a period which overlaps one of another cell, directly or through a
+/// third.
+pub fn overlapping_cells<Cell: Copy + Ord>(
+    periods: impl Iterator<Item = (Validity, Cell)>,
+) -> BTreeSet<Cell> {
+    let spans = periods.map(|(period, cell)| {
+        let from = period.from().map_or(i64::MIN, ValidTime::ms);
+        (from, period.to().map_or(i64::MAX, ValidTime::ms), cell)
+    });
+    overlapping_spans(spans.collect())
 }
 
 /// Finds the cells that have a span of validity which overlaps one of another cell, directly or

@@ -139,7 +139,7 @@ fn a_digest_leaves_out_the_date_the_source_and_the_edition_and_nothing_else() {
         |it| it.epoch = Some(RecordId([1; 32])),
         |it| it.visual_hash = Some(crate::id::VisualHash([1; 8])),
         |it| it.vector = Vector::new(&[1.0]).unwrap(),
-        |it| it.validity = Validity::new(None, crate::ValidTime::from_ms(7)).unwrap(),
+        |it| it.validity = Validity::new(None, ValidTime::from_ms(7)).unwrap(),
         |it| it.meta = Meta::new(vec![("unit".to_owned(), "m".to_owned())]).unwrap(),
     ];
     assert!(changes.into_iter().all(changed));
@@ -182,11 +182,7 @@ fn a_cell_has_a_digest_only_if_its_latest_statement_is_all_that_counts() {
 #[test]
 fn cells_whose_periods_overlap_have_no_digest() {
     let during = |from, to, name: &str| Assertion {
-        validity: Validity::new(
-            crate::ValidTime::from_ms(from),
-            crate::ValidTime::from_ms(to),
-        )
-        .unwrap(),
+        validity: Validity::new(ValidTime::from_ms(from), ValidTime::from_ms(to)).unwrap(),
         meta: Meta::new(vec![("period".to_owned(), name.to_owned())]).unwrap(),
         ..claim(1, "Ann", 10)
     };

@@ -48,8 +48,9 @@ pub struct SourceNotes {
     dated: BTreeSet<(Stamp, ErasureNote)>,
     /// The cells in which an edition had signed a claim that is erased.
     pub replaced: BTreeSet<(CellKey, EditionId)>,
-    /// For each cell, the editions that had stated it together with a claim that is erased.
-    pub restated: BTreeMap<CellKey, BTreeSet<EditionId>>,
+    /// For each cell, the editions that had stated it together with a claim that is erased, each
+    /// with whether that was in effect at the erasure.
+    pub restated: BTreeMap<CellKey, BTreeMap<EditionId, bool>>,
     /// The editions whose claims are all erased.
     pub erased: BTreeSet<EditionId>,
     /// The files of those editions.
@@ -317,8 +318,14 @@ impl SourceNotes {
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
             }
-            ErasureNote::RestatedCell { edition, cell, .. } => {
-                self.restated.entry(cell).or_default().insert(edition);
+            ErasureNote::RestatedCell {
+                edition,
+                cell,
+                was_in_effect,
+                ..
+            } => {
+                let editions = self.restated.entry(cell).or_default();
+                *editions.entry(edition).or_default() |= was_in_effect;
             }
             ErasureNote::EndedClaims { place, until, .. } => {
                 let known = self.ended.entry(place).or_default();

@@ -45,6 +45,9 @@ pub enum ErasureNote {
         edition: EditionId,
         /// The cell of the earlier claims.
         cell: CellKey,
+        /// Whether they had it at the erasure. If not, they get it only while that edition is the
+        /// last to have their cell.
+        was_in_effect: bool,
     },
     /// An erased claim that named no edition had replaced its source's claims in a place.
     EndedClaims {
@@ -419,7 +422,14 @@ impl ErasureNote {
                 signer,
                 edition,
                 cell,
-            } => (15, [&signer.0[..], &of_edition(edition), &cell.0].concat()),
+                was_in_effect,
+            } => {
+                let kind = if was_in_effect { 15 } else { 16 };
+                (
+                    kind,
+                    [&signer.0[..], &of_edition(edition), &cell.0].concat(),
+                )
+            }
             Self::EndedClaims {
                 signer,
                 place,
@@ -519,10 +529,11 @@ impl ErasureNote {
                 period: fields.period()?,
                 edition: fields.take().filter(|_| kind == 14),
             },
-            15 => Self::RestatedCell {
+            15 | 16 => Self::RestatedCell {
                 signer: KeyStart(fields.take()?),
                 edition: fields.edition()?,
                 cell: CellKey(fields.take()?),
+                was_in_effect: kind == 15,
             },
             _ => return None,
         })
@@ -598,6 +609,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             signer,
             edition,
             cell: CellKey([3; 8]),
+            was_in_effect: true,
         },
         ErasureNote::EndedClaims {
             signer,

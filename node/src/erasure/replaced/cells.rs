@@ -3,9 +3,9 @@
 use super::QuestionErasure;
 use super::facts::ClaimFacts;
 use crate::erasure::notes::DatedNotes;
-use model::editions::ClaimRole;
+use model::editions::{ClaimRole, overlapping_cells};
 use model::erasure::ErasureNote;
-use model::record::{CellKey, PrunedCells};
+use model::record::{CellKey, EditionDating, KeptCells, PrunedCells};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl QuestionErasure<'_> {
@@ -40,30 +40,82 @@ impl QuestionErasure<'_> {
         notes
     }
 
-    /// Notes the cells whose claims have the timestamp of a going claim, since its edition kept
-    /// them or added to them. That matters only beside the claims of another cell.
+    /// Notes the cells whose claims take their timestamp from a going claim, since its undated
+    /// edition keeps them, or adds to them. That happens only among cells that overlap.
     pub(super) fn restated_cells(&self) -> DatedNotes {
-        let imported = self
-            .going
+        let Some(first) = self.in_force().find(|it| it.mark.is_some()) else {
+            return DatedNotes::new();
+        };
+        let own = (self.staying.values()).filter(|it| it.is_by_authors_of(first));
+        let all = own.clone().chain(self.going.values());
+        let overlapping = overlapping_cells(all.map(|it| (it.body().validity, it.cell_key)));
+        let givers = self
+            .in_force()
+            .filter(|it| overlapping.contains(&it.cell_key));
+        let givers = BTreeMap::from_iter(givers.filter_map(|it| Some((it.edition()?, it))));
+        let mut notes = DatedNotes::new();
+        for (edition, giver) in givers {
+            let undated = (self.lineage.edition(edition))
+                .filter(|it| it.dating == EditionDating::Undated && self.is_last_word(giver));
+            let earlier = (own.clone())
+                .filter(|it| overlapping.contains(&it.cell_key) && it.edition() < Some(edition));
+            for claim in earlier {
+                let time_ms = self
+                    .question
+                    .claims
+                    .get(claim.at)
+                    .map(|it| it.timestamp.ms());
+                let was_in_effect = giver.is_upheld()
+                    && claim.signed_ms() < giver.signed_ms()
+                    && time_ms == Some(giver.signed_ms());
+                if was_in_effect || undated.is_some_and(|it| it.keeps(claim.cell())) {
+                    let note = ErasureNote::RestatedCell {
+                        signer: giver.signer(),
+                        edition,
+                        cell: claim.cell_key,
+                        was_in_effect,
+                    };
+                    notes.insert(note, giver.view.received_at);
+                }
+            }
+        }
+        notes
+    }
+
+    /// Whether the edition that signed `claim` is the last to have its cell.
+    fn is_last_word(&self, claim: &ClaimFacts<'_>) -> bool {
+        let mut in_cell = self
+            .staying
             .values()
-            .filter(|it| it.mark.is_some() && it.is_upheld());
-        let by_time = BTreeMap::from_iter(imported.map(|it| (it.signed_ms(), it)));
-        let restated = self.staying.values().filter_map(|claim| {
-            let time_ms = self.question.claims.get(claim.at)?.timestamp.ms();
-            let giver = by_time
-                .get(&time_ms)
-                .filter(|_| claim.signed_ms() < time_ms)?;
-            let is_rival =
-                |it: &ClaimFacts<'_>| it.cell_key != claim.cell_key && it.is_by_authors_of(claim);
-            let note = ErasureNote::RestatedCell {
-                signer: giver.signer(),
-                edition: giver.edition()?,
-                cell: claim.cell_key,
-            };
-            (claim.is_by_authors_of(giver) && self.staying.values().any(is_rival))
-                .then_some((note, giver.view.received_at))
-        });
-        restated.collect()
+            .filter(|it| it.cell_key == claim.cell_key);
+        let mut later = (self.lineage.editions()).filter(|it| Some(it.id()) > claim.edition());
+        claim.is_upheld()
+            && in_cell.all(|it| it.edition() <= claim.edition())
+            && !later.any(|it| it.keeps(claim.cell()))
+    }
+
+    /// Notes the cells without a period that an edition has ended by keeping a going claim.
+    pub(super) fn cells_ended_by_keepers(&self) -> DatedNotes {
+        let mut notes = DatedNotes::new();
+        let unnamed = (self.staying.values()).filter(|it| it.is_dropped() && !it.has_period_name());
+        for older in unnamed {
+            let mut kept = (self.going.values()).filter(|it| {
+                it.is_upheld() && it.edition() <= older.edition() && answers_by_period(it, older)
+            });
+            let Some(claim) = kept.next() else { continue };
+            let later = (self.lineage.editions()).filter(|it| Some(it.id()) > older.edition());
+            let keepers =
+                later.filter(|it| it.keeping != KeptCells::Added && it.keeps(claim.cell()));
+            notes.extend(keepers.map(|keeper| {
+                let note = ErasureNote::ReplacedCell {
+                    signer: claim.signer(),
+                    edition: keeper.id(),
+                    cell: older.cell_key,
+                };
+                (note, older.view.received_at.max(claim.view.received_at))
+            }));
+        }
+        notes
     }
 
     /// Whether the edition of `newer` ends `older` by itself, or with [`Self::replaced_cells`].
@@ -96,12 +148,16 @@ impl QuestionErasure<'_> {
     }
 }
 
-/// Whether `newer` answers by a named period what its source had answered with `older` without one.
+/// Whether the edition that signed `newer` ends `older` by answering its question by periods.
 fn ends_unnamed(newer: &ClaimFacts<'_>, older: &ClaimFacts<'_>) -> bool {
-    newer.has_role(ClaimRole::Replaces)
-        && newer.has_period_name()
-        && !older.has_period_name()
-        && older.is_by_authors_of(newer)
-        && older.has_name_of(newer)
-        && older.edition() < newer.edition()
+    answers_by_period(newer, older) && older.edition() < newer.edition()
+}
+
+/// Whether `claim` answers by a named period what its source answers with `other` without one.
+fn answers_by_period(claim: &ClaimFacts<'_>, other: &ClaimFacts<'_>) -> bool {
+    claim.has_role(ClaimRole::Replaces)
+        && claim.has_period_name()
+        && !other.has_period_name()
+        && other.is_by_authors_of(claim)
+        && other.has_name_of(claim)
 }

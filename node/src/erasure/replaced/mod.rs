@@ -90,6 +90,7 @@ impl<'a> QuestionErasure<'a> {
     pub(super) fn notes(&self) -> DatedNotes {
         let mut notes = self.superseded_notes();
         notes.extend(self.replaced_cells());
+        notes.extend(self.cells_ended_by_keepers());
         notes.extend(self.restated_cells());
         let mut by_edition = BTreeMap::<_, Vec<_>>::new();
         for claim in self.in_force() {
