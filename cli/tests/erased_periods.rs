@@ -47,6 +47,18 @@ fn an_erasure_names_the_earlier_row_of_a_series() {
     let winner = &answer["result"]["answers"][0]["winner"];
     assert_eq!(winner["object"]["value"], "old");
     assert_eq!(done["may_count_again"], json!([winner["id"]]));
+
+    let node = NodeFolder::start();
+    node.write(
+        "staff.csv",
+        "id,on,phone\nada,2019-01-01,old\nbob,2018-01-01,b\n",
+    );
+    node.run(&format!("{IMPORT} --date {{on}}"));
+    node.write("staff.csv", &format!("{rows}bob,2018-01-01,b\n"));
+    node.run(&format!("{IMPORT} --date {{on}}"));
+    let old = id_of_value(&node, "old");
+    let said = node.run("record erase --import staff-2 --yes");
+    assert!(said.contains("NOT ended") && said.contains(&old), "{said}");
 }
 
 /// The phone of `p://ada` in the years 2019 to 2021, with a dash for none.
@@ -225,7 +237,7 @@ fn an_erasure_takes_no_value_of_its_own_file_from_a_later_undo() {
 }
 
 #[test]
-fn an_erased_import_names_the_later_claims_that_it_had_outranked_as_a_kept_cell() {
+fn an_erased_claim_ends_others_for_as_long_as_a_later_edition_keeps_it() {
     let node = NodeFolder::start();
     let files = [
         "2020-2022,secret",
@@ -233,8 +245,12 @@ fn an_erased_import_names_the_later_claims_that_it_had_outranked_as_a_kept_cell(
         "2020-2022,secret 2020,other",
     ];
     import_periods(&node, &files);
-    let said = node.run("record erase --import staff-1 --yes");
-    assert!(said.contains(&id_of_value(&node, "later")), "{said}");
+    node.run("record erase --import staff-1 --yes");
+    assert_eq!(phones_by_year(&node), "- other -");
+    node.run("import --undo staff-1");
+    assert_eq!(phones_by_year(&node), "- other -");
+    node.run("import --undo staff-3");
+    assert_eq!(phones_by_year(&node), "- - later");
 }
 
 #[test]
@@ -266,8 +282,7 @@ fn an_erasure_beside_an_addition_ends_no_value_that_its_own_file_had_too() {
     let node = NodeFolder::start();
     import_periods(&node, &["2020,kept", "2020,kept 2019-2021,wide"]);
     import(&node, "ada,added", "--period 2019-2021 --add");
-    let done = erase_value(&node, "wide");
-    assert_eq!(done["may_count_again"], json!([id_of_value(&node, "kept")]));
+    erase_value(&node, "wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "- kept -");
 }

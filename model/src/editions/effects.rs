@@ -5,6 +5,7 @@
 //! A statement that shares a value with its successor is dropped, or that value would survive its
 //! retraction.
 
+use super::erased::leave_gaps;
 use super::holders::{CellClaims, CellHolder, CellState};
 use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, SourceNotes};
@@ -77,13 +78,19 @@ pub(super) struct DecidedCell<'c, 's, 'a> {
 }
 
 impl<'s> SourceEditions<'s> {
-    /// Applies the editions to `own`, the source's claims on the question, which it sorts. The
+    /// Applies the editions to `own`, the source's claims on the question, which it may sort. The
     /// result does not depend on the order in which the records arrived.
     pub fn apply(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
+        match self.with_erased(own) {
+            Some(mut all) => self.apply_to(&mut all, question),
+            None => self.apply_to(own, question),
+        }
+    }
+
+    fn apply_to(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
         let cells = self.decide(own);
         let timestamps = timestamps(&cells);
-        for (cell, timestamp) in cells.iter().zip(timestamps) {
-            let timestamp = timestamp.max(self.restated_at(cell));
+        for (cell, timestamp) in cells.iter().zip(timestamps.iter().copied()) {
             let is_joined = self.hold(cell, timestamp, question);
             self.drop_others(cell, timestamp, question);
             let completed = cell.state.rests_on.iter().map(|it| it.completed_at);
@@ -93,6 +100,7 @@ impl<'s> SourceEditions<'s> {
             let since = &mut question.effects.since;
             *since = completed.chain(stated).fold(*since, Stamp::max);
         }
+        leave_gaps(&cells, &timestamps, question);
     }
 
     /// Whether [`Self::apply`] leaves a claim with this mark as it was signed, in whichever cell,
@@ -136,23 +144,6 @@ impl<'s> SourceEditions<'s> {
             end_claims_without_period(named);
         }
         cells
-    }
-
-    /// The timestamp that the held claims had from a later edition's claim that is erased.
-    fn restated_at(&mut self, cell: &DecidedCell<'_, '_, '_>) -> Option<Timestamp> {
-        let lineage = self.lineage;
-        let restated = Some(&lineage.notes.restated).filter(|it| !it.is_empty())?;
-        let editions = restated.get(&cell.claims.first()?.cell.key())?;
-        let signer = cell.held().map(SourceClaim::edition).max()?;
-        let later = editions.iter().filter_map(|(id, was_in_effect)| {
-            let applies = *was_in_effect || cell.holder_id() == Some(*id);
-            (applies && Some(*id) > signer).then_some(id)
-        });
-        let standing = later.filter(|id| self.stands(**id, &[]));
-        let restated_at = standing
-            .filter_map(|id| lineage.edition(*id)?.earliest)
-            .max()?;
-        cell.latest_held().max(Some(restated_at))
     }
 
     /// Dates the claims that a cell's holder has, and gives them `timestamp` if there is one.
@@ -228,8 +219,17 @@ impl<'s> SourceEditions<'s> {
         }
         let last_pruned = CellClaims::new(cell.claims, &cell.missing, self.lineage).last_pruned();
         // Retracting the held claims must not bring back one that a missing claim had replaced.
-        let mut missing = cell.missing.iter().rev().copied();
-        let last_ended = last_pruned.max(missing.find(|id| self.stands(*id, &[])));
+        let erased = cell
+            .claims
+            .iter()
+            .filter(|it| it.erased.is_some())
+            .filter_map(|it| it.mark);
+        let erased = erased
+            .filter(|it| it.role == ClaimRole::Replaces)
+            .map(|it| it.edition);
+        let mut missing = Vec::from_iter(erased.chain(cell.missing.iter().copied()));
+        missing.sort_unstable();
+        let last_ended = last_pruned.max(missing.into_iter().rfind(|id| self.stands(*id, &[])));
         let restated = cell.restated();
         for own in cell.others() {
             let undoable = own.edition().filter(|_| !own.is_relied_on);

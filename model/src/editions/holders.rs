@@ -14,7 +14,7 @@
 
 use super::lineage::{CellList, CellMention, CompleteEdition, ScopeEffect};
 use super::{ClaimRole, EditionId, EditionLineage, EditionMark, cell_of};
-use crate::erasure::{ClaimPlace, SourceNotes};
+use crate::erasure::{ClaimPlace, ClaimShape, SourceNotes};
 use crate::lens::{StoredClaim, clamped};
 use crate::record::{ArchivedAssertion, CellKey, ClaimCell, KeptCells, PrunedCells};
 use crate::{RecordId, Timestamp};
@@ -33,6 +33,8 @@ pub struct SourceClaim<'a> {
     pub(super) signed: Timestamp,
     /// Whether a later file relies on the claim, so that undoing its own import leaves it.
     pub(super) is_relied_on: bool,
+    /// What is known of the claim if it is erased. Its value and its archive then mean nothing.
+    pub(super) erased: Option<ClaimShape>,
 }
 
 /// One source's editions, and which of them are in force.
@@ -121,6 +123,7 @@ impl<'a> SourceClaim<'a> {
             mark: EditionMark::of(archive),
             signed: Timestamp::from(&archive.timestamp),
             is_relied_on: false,
+            erased: None,
         }
     }
 
@@ -211,13 +214,6 @@ impl<'s> SourceEditions<'s> {
         missing
     }
 
-    /// Whether the edition with this [tag](EditionId::tag) is undone, withdrawn or barred.
-    pub fn is_taken_back(&mut self, tag: [u8; 4]) -> bool {
-        let lineage = self.lineage;
-        let mut known = lineage.begun().chain(lineage.notes.undone.keys().copied());
-        known.any(|id| id.tag == tag && !self.stands(id, &[]))
-    }
-
     /// Whether an edition that signed `own` in a cell decides it, unless a later one does.
     pub(super) fn stands(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
         let is_barred = own.is_empty() && self.lineage.barred(id).is_some();
@@ -231,10 +227,10 @@ impl<'s> SourceEditions<'s> {
         let Some(import) = self.lineage.import(id) else {
             return false;
         };
-        let named = own
-            .is_empty()
-            .then(|| self.lineage.find(id)?.edition.source_hash);
-        let cited = (own.iter()).map(|it| it.archive.source_hash.as_ref().map(RecordId::from));
+        let stored = own.iter().filter(|it| it.erased.is_none());
+        let named =
+            (stored.clone().next().is_none()).then(|| self.lineage.find(id)?.edition.source_hash);
+        let cited = stored.map(|it| it.archive.source_hash.as_ref().map(RecordId::from));
         let mut sources = cited.chain(named);
         sources.all(|source| source.is_some() && (self.withdrawal)(import, source).is_some())
     }

@@ -4,7 +4,7 @@
 
 use super::EditionId;
 use super::recent::EditionReach;
-use crate::erasure::SourceNotes;
+use crate::erasure::{ClaimShape, SourceNotes};
 use crate::record::{CellKey, ClaimCell, KeptCells, Predicate, PrunedCells, TableEdition};
 use crate::{RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,6 +48,8 @@ pub struct EditionLineage {
     erased_unlisted: Vec<usize>,
     /// What the cluster remembers of the source's erased records.
     pub notes: SourceNotes,
+    /// The editions' period names by their hashes, if any note has the shape of a claim.
+    period_names: BTreeMap<[u8; 4], String>,
     /// Whether one of `editions` does not count.
     has_barred: bool,
     pub(super) reach: EditionReach,
@@ -133,6 +135,7 @@ impl EditionLineage {
         lineage.index_mentions();
         lineage.index_replaced();
         lineage.index_scopes();
+        lineage.index_period_names();
         lineage.reach = EditionReach::of(&lineage.editions);
         let begun = lineage.imports.keys().copied();
         lineage.unfinished = begun.filter(|it| lineage.find(*it).is_none()).collect();
@@ -192,9 +195,9 @@ impl EditionLineage {
         self.imports.get(&id).copied()
     }
 
-    /// The ids of all editions, whether or not their imports were finished.
-    pub(super) fn begun(&self) -> impl Iterator<Item = EditionId> {
-        self.imports.keys().copied()
+    /// The name of the period of an erased claim, if any edition has it.
+    pub(super) fn period_of(&self, shape: &ClaimShape) -> Option<&str> {
+        self.period_names.get(&shape.period).map(String::as_str)
     }
 
     /// The ids of the unfinished imports after `id`, the latest first.
@@ -314,6 +317,18 @@ impl EditionLineage {
             }
         }
         self.mentions.sort_unstable();
+    }
+
+    fn index_period_names(&mut self) {
+        let editions = self
+            .editions
+            .iter()
+            .take_while(|_| !self.notes.claims.is_empty());
+        let names = BTreeSet::from_iter(editions.flat_map(|it| &it.edition.lists.periods));
+        let hashed = names
+            .into_iter()
+            .map(|it| (ClaimShape::period_hash(it), it.clone()));
+        self.period_names = hashed.collect();
     }
 
     fn index_replaced(&mut self) {

@@ -12,6 +12,7 @@
 
 mod digest;
 mod effects;
+mod erased;
 mod fate;
 mod holders;
 mod id;

@@ -1,7 +1,8 @@
 //! All notes of a store, indexed by what they concern. The result does not depend on their order.
 
 use super::{
-    ClaimPlace, CoveredRecord, ErasedFile, ErasureNote, ErasureRule, KeyStart, NameDigest, start_of,
+    ClaimPlace, ClaimShape, CoveredRecord, ErasedFile, ErasureNote, ErasureRule, KeyStart,
+    NameDigest, start_of,
 };
 use crate::editions::EditionId;
 use crate::lens::AuthorStanding;
@@ -24,7 +25,7 @@ pub struct ErasureNotes {
     /// The notes on sources and epochs, each with its time, by the beginning of that record's id.
     evidence: BTreeMap<[u8; 19], BTreeMap<ErasureNote, Stamp>>,
     /// The gaps in claims, by the beginning of each claim's id.
-    gaps: BTreeMap<[u8; 13], Vec<ClaimGap>>,
+    gaps: BTreeMap<[u8; 17], Vec<ClaimGap>>,
 }
 
 /// A period in which an erased claim had replaced one that stays. The claim does not count in it,
@@ -35,8 +36,6 @@ pub struct ClaimGap {
     pub note: RecordId,
     /// The time of validity that the claim lacks.
     pub period: Validity,
-    /// The [tag](EditionId::tag) of the edition that the erased claim named.
-    pub edition: Option<[u8; 4]>,
     /// When the erased claim was accepted.
     pub since: Stamp,
 }
@@ -48,9 +47,8 @@ pub struct SourceNotes {
     dated: BTreeSet<(Stamp, ErasureNote)>,
     /// The cells in which an edition had signed a claim that is erased.
     pub replaced: BTreeSet<(CellKey, EditionId)>,
-    /// For each cell, the editions that had stated it together with a claim that is erased, each
-    /// with whether that was in effect at the erasure.
-    pub restated: BTreeMap<CellKey, BTreeMap<EditionId, bool>>,
+    /// The erased claims of editions, by their question, each with its note's id and time.
+    pub claims: BTreeMap<CellKey, BTreeMap<ClaimShape, (RecordId, Stamp)>>,
     /// The editions whose claims are all erased.
     pub erased: BTreeSet<EditionId>,
     /// The files of those editions.
@@ -84,16 +82,10 @@ impl ErasureNotes {
         {
             let notes = self.evidence.entry(record).or_default();
             notes.insert(note, note.since(tombstone));
-        } else if let ErasureNote::Gap {
-            record,
-            period,
-            edition,
-        } = note
-        {
+        } else if let ErasureNote::Gap { record, period } = note {
             self.gaps.entry(record).or_default().push(ClaimGap {
                 note: tombstone.id,
                 period,
-                edition,
                 since: note.since(tombstone),
             });
         }
@@ -318,14 +310,11 @@ impl SourceNotes {
             ErasureNote::ReplacedCell { edition, cell, .. } => {
                 self.replaced.insert((cell, edition));
             }
-            ErasureNote::RestatedCell {
-                edition,
-                cell,
-                was_in_effect,
-                ..
+            ErasureNote::Claim {
+                question, shape, ..
             } => {
-                let editions = self.restated.entry(cell).or_default();
-                *editions.entry(edition).or_default() |= was_in_effect;
+                let known = self.claims.entry(question).or_default();
+                known.insert(shape, (note.id(), since));
             }
             ErasureNote::EndedClaims { place, until, .. } => {
                 let known = self.ended.entry(place).or_default();

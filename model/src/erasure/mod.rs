@@ -13,8 +13,8 @@ mod rule;
 
 pub use known::{ClaimGap, ErasureNotes, SourceNotes};
 pub use note::{
-    ClaimPlace, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, named_value_note,
-    table_note, value_note,
+    ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note,
+    named_value_note, table_note, value_note,
 };
 pub use rule::{CoveredRecord, ErasureRule, NameDigest, named_subjects};
 

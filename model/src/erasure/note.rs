@@ -1,10 +1,11 @@
 //! The kinds of notes, and their encoding as tombstones.
 //!
-//! A note has 32 bytes, which stand where a tombstone has the hash of its record's signatures. The
-//! tombstone's id follows from them, so no erased record can pass for a note.
+//! A note has 32 bytes, which stand where a tombstone has the hash of its record's signatures. One
+//! kind has 32 more in place of the eraser's key. The tombstone's id follows from these bytes, so
+//! no erased record can pass for a note.
 
 use super::{ErasureRule, NameDigest, start_of};
-use crate::editions::{EditionId, EditionMark};
+use crate::editions::{ClaimRole, EditionId, EditionMark};
 use crate::identities::comparable_name;
 use crate::lens::ClaimValue;
 use crate::record::{CellKey, SourceClass, TableEdition, Validity};
@@ -36,18 +37,14 @@ pub enum ErasureNote {
         /// The claim's cell.
         cell: CellKey,
     },
-    /// The earlier claims in a cell had the timestamp of an edition's claim that is erased, since
-    /// the edition had stated them together. They keep it.
-    RestatedCell {
+    /// An edition had signed a claim of this shape, beside its source's claims in other cells.
+    Claim {
         /// The key that signed the erased claim.
         signer: KeyStart,
-        /// The edition that the claim named.
-        edition: EditionId,
-        /// The cell of the earlier claims.
-        cell: CellKey,
-        /// Whether they had it at the erasure. If not, they get it only while that edition is the
-        /// last to have their cell.
-        was_in_effect: bool,
+        /// The cell without a period of the claim's subject and predicate.
+        question: CellKey,
+        /// All else that editions need to know about the claim.
+        shape: ClaimShape,
     },
     /// An erased claim that named no edition had replaced its source's claims in a place.
     EndedClaims {
@@ -65,15 +62,12 @@ pub enum ErasureNote {
         /// The beginning of the id of the ended claim.
         record: [u8; 19],
     },
-    /// An erased claim had replaced this claim in a period, in which it therefore does not count.
+    /// An erased claim that named no edition had replaced this claim in a period.
     Gap {
         /// The beginning of the id of the replaced claim.
-        record: [u8; 13],
+        record: [u8; 17],
         /// When it was replaced.
         period: Validity,
-        /// The [tag](EditionId::tag) of the edition that the erased claim named. Undoing that
-        /// import closes the gap.
-        edition: Option<[u8; 4]>,
     },
     /// An import was undone when its record, or the retraction of that record, was erased.
     Undone {
@@ -121,6 +115,31 @@ pub enum ErasureNote {
     },
 }
 
+/// An erased claim of an edition, without its value and its names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClaimShape {
+    /// The edition that signed the claim, and the claim's role in it.
+    pub mark: EditionMark,
+    /// The [hash](ClaimShape::period_hash) of the name of its period.
+    pub period: [u8; 4],
+    /// When the claim was valid.
+    pub validity: Validity,
+    /// Its signed timestamp, capped as for a lens.
+    pub timestamp: Timestamp,
+    /// False if the claim was retracted or otherwise overruled, and so replaced no other.
+    pub replaces: bool,
+}
+
+impl ClaimShape {
+    /// Hashes the name of a period, which need only be told from the source's other names.
+    pub fn period_hash(name: &str) -> [u8; 4] {
+        start_of(&blake3::derive_key(
+            "stemedb erased period",
+            name.as_bytes(),
+        ))
+    }
+}
+
 /// The file of an erased import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErasedFile {
@@ -134,6 +153,8 @@ pub struct ErasedFile {
 
 /// The number of bytes in which a note stores a sequence or a time, which are below 2^54.
 const NUMBER_BYTES: usize = 7;
+/// The one kind of note that has 64 bytes.
+const WIDE_KIND: u8 = 14;
 
 impl KeyStart {
     /// The beginning of `key`.
@@ -227,14 +248,10 @@ impl ErasureNote {
         }
     }
 
-    /// The note that an erased claim of `edition`, if it named one, had replaced the claim `record`
-    /// in `period`.
-    pub fn gap(record: RecordId, period: Validity, edition: Option<EditionId>) -> Self {
-        Self::Gap {
-            record: start_of(&record.0),
-            period,
-            edition: edition.map(|it| it.tag),
-        }
+    /// The note that an erased claim had replaced the claim `record` in `period`.
+    pub fn gap(record: RecordId, period: Validity) -> Self {
+        let record = start_of(&record.0);
+        Self::Gap { record, period }
     }
 
     /// The note that `record` stands in for a part of an edition by `signer`.
@@ -283,7 +300,7 @@ impl ErasureNote {
             Self::Hash(_)
             | Self::Rule(_)
             | Self::ReplacedCell { .. }
-            | Self::RestatedCell { .. }
+            | Self::Claim { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Gap { .. }
@@ -306,7 +323,7 @@ impl ErasureNote {
             | Self::File { .. }
             | Self::Tier { .. } => Stamp::ZERO,
             Self::ReplacedCell { .. }
-            | Self::RestatedCell { .. }
+            | Self::Claim { .. }
             | Self::EndedClaims { .. }
             | Self::EndedClaim { .. }
             | Self::Gap { .. }
@@ -326,7 +343,7 @@ impl ErasureNote {
         match self {
             Self::Rule(ErasureRule::Import { signer, .. })
             | Self::ReplacedCell { signer, .. }
-            | Self::RestatedCell { signer, .. }
+            | Self::Claim { signer, .. }
             | Self::EndedClaims { signer, .. }
             | Self::EndedClaim { signer, .. }
             | Self::Undone { signer, .. }
@@ -351,12 +368,14 @@ impl ErasureNote {
 
     /// The tombstone that stores the note.
     pub fn tombstone(self, stamp: Stamp, eraser: AgentId, at: Timestamp) -> ErasedRecord {
+        let bytes = self.to_bytes();
+        let mut halves = bytes.as_chunks().0.iter().copied();
         ErasedRecord {
             id: self.id(),
             home: Home::GLOBAL,
             stamp,
-            signatures: self.to_bytes(),
-            eraser,
+            signatures: halves.next().unwrap_or_default(),
+            eraser: halves.next().map_or(eraser, AgentId),
             at,
         }
     }
@@ -367,10 +386,13 @@ impl ErasureNote {
         if tombstone.home != Home::GLOBAL {
             return None;
         }
-        match id.0 == signatures {
-            true => Some(Self::Hash(id)),
-            false => Self::from_bytes(&signatures).filter(|_| id == id_of(&signatures)),
+        if id.0 == signatures {
+            return Some(Self::Hash(id));
         }
+        let [kind, ..] = signatures;
+        let both = [signatures, tombstone.eraser.0];
+        let bytes = both.as_flattened().get(..length_of(kind))?;
+        Self::from_bytes(bytes).filter(|_| id == id_of(bytes))
     }
 
     /// The note as it holds in another cluster.
@@ -386,22 +408,27 @@ impl ErasureNote {
     pub fn parse(text: &str) -> Option<Self> {
         match text.split_once(':')? {
             ("hash", digits) => RecordId::from_hex(digits).map(Self::Hash),
-            ("note", digits) => Self::from_bytes(&hex::parse(digits)?),
+            ("note", digits) => Self::from_bytes(&hex::parse_all(digits)?),
             _ => None,
         }
     }
 
     /// Encodes a note as its kind, and then its fields in their order. Numbers are little-endian.
-    fn to_bytes(self) -> [u8; 32] {
+    fn to_bytes(self) -> Vec<u8> {
         let short =
             |number: u64| Vec::from_iter(number.to_le_bytes().into_iter().take(NUMBER_BYTES));
         let of_edition = |id: EditionId| [short(id.sequence), id.tag.to_vec()].concat();
+        let of_period = |it: Validity| {
+            [it.from(), it.to()]
+                .map(|it| short(bound_number(it)))
+                .concat()
+        };
         let of_name = |number: u16, name: NameDigest, until: Stamp| {
             let until = until.to_bits().to_le_bytes();
             [number.to_le_bytes().as_slice(), &name.0, &until].concat()
         };
         let (kind, fields) = match self {
-            Self::Hash(id) => return id.0,
+            Self::Hash(id) => return id.0.to_vec(),
             Self::Rule(ErasureRule::Subject { home, name, until }) => {
                 (1, of_name(home.number(), name, until))
             }
@@ -418,16 +445,18 @@ impl ErasureNote {
                 edition,
                 cell,
             } => (4, [&signer.0[..], &of_edition(edition), &cell.0].concat()),
-            Self::RestatedCell {
+            Self::Claim {
                 signer,
-                edition,
-                cell,
-                was_in_effect,
+                question,
+                shape,
             } => {
-                let kind = if was_in_effect { 15 } else { 16 };
+                let ClaimShape { mark, .. } = shape;
+                let flags = [mark.role as u8, shape.replaces.into()];
+                let place = [&signer.0[..], &question.0, &of_edition(mark.edition)].concat();
+                let times = [of_period(shape.validity), short(shape.timestamp.ms())].concat();
                 (
-                    kind,
-                    [&signer.0[..], &of_edition(edition), &cell.0].concat(),
+                    WIDE_KIND,
+                    [&place[..], &shape.period, &times, &flags].concat(),
                 )
             }
             Self::EndedClaims {
@@ -449,23 +478,18 @@ impl ErasureNote {
                 let names = [&file.table.to_le_bytes()[..], &file.contents].concat();
                 (11, [&signer.0[..], &short(file.sequence), &names].concat())
             }
-            Self::Gap {
-                record,
-                period,
-                edition,
-            } => {
-                let [from, to] = [period.from(), period.to()].map(|it| short(bound_number(it)));
-                let (kind, tag) = edition.map_or((13, [0; 4]), |tag| (14, tag));
-                (kind, [&record[..], &from, &to, &tag].concat())
-            }
+            Self::Gap { record, period } => (13, [&record[..], &of_period(period)].concat()),
         };
-        let mut encoded = std::iter::once(kind).chain(fields);
-        [(); 32].map(|()| encoded.next().unwrap_or(0))
+        let mut encoded = [vec![kind], fields].concat();
+        encoded.resize(length_of(kind), 0);
+        encoded
     }
 
-    fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
+    fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let mut fields = NoteFields(bytes);
-        let [kind] = fields.take()?;
+        let [kind] = fields
+            .take()
+            .filter(|[kind]| length_of(*kind) == bytes.len())?;
         Some(match kind {
             1 => Self::Rule(ErasureRule::Subject {
                 home: Home::from_number(u16::from_le_bytes(fields.take()?))?,
@@ -524,16 +548,14 @@ impl ErasureNote {
                 record: fields.take()?,
                 class: *SourceClass::ALL.get(usize::from(u8::from_le_bytes(fields.take()?)))?,
             },
-            13 | 14 => Self::Gap {
+            13 => Self::Gap {
                 record: fields.take()?,
                 period: fields.period()?,
-                edition: fields.take().filter(|_| kind == 14),
             },
-            15 | 16 => Self::RestatedCell {
+            WIDE_KIND => Self::Claim {
                 signer: KeyStart(fields.take()?),
-                edition: fields.edition()?,
-                cell: CellKey(fields.take()?),
-                was_in_effect: kind == 15,
+                question: CellKey(fields.take()?),
+                shape: fields.shape()?,
             },
             _ => return None,
         })
@@ -548,7 +570,11 @@ impl fmt::Display for ErasureNote {
     }
 }
 
-fn id_of(note: &[u8; 32]) -> RecordId {
+fn length_of(kind: u8) -> usize {
+    if kind == WIDE_KIND { 64 } else { 32 }
+}
+
+fn id_of(note: &[u8]) -> RecordId {
     RecordId(blake3::derive_key("stemedb erasure note", note))
 }
 
@@ -578,6 +604,21 @@ impl NoteFields<'_> {
         Validity::new(bound()?, bound()?).ok()
     }
 
+    fn shape(&mut self) -> Option<ClaimShape> {
+        let (edition, period, validity) = (self.edition()?, self.take()?, self.period()?);
+        let timestamp = Timestamp::from_ms(self.number()?)?;
+        let [role, replaces] = self.take()?;
+        let mut roles = [ClaimRole::Replaces, ClaimRole::Extends, ClaimRole::Adds].into_iter();
+        let role = roles.find(|it| *it as u8 == role)?;
+        Some(ClaimShape {
+            mark: EditionMark { edition, role },
+            period,
+            validity,
+            timestamp,
+            replaces: replaces != 0,
+        })
+    }
+
     fn edition(&mut self) -> Option<EditionId> {
         Some(EditionId {
             sequence: self.number()?,
@@ -605,11 +646,19 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             edition,
             cell: CellKey([3; 8]),
         },
-        ErasureNote::RestatedCell {
+        ErasureNote::Claim {
             signer,
-            edition,
-            cell: CellKey([3; 8]),
-            was_in_effect: true,
+            question: CellKey([3; 8]),
+            shape: ClaimShape {
+                mark: EditionMark {
+                    edition,
+                    role: ClaimRole::Adds,
+                },
+                period: ClaimShape::period_hash("2020"),
+                validity: all_time,
+                timestamp: Timestamp::from_ms(Timestamp::LIMIT - 1).unwrap(),
+                replaces: true,
+            },
         },
         ErasureNote::EndedClaims {
             signer,
@@ -617,8 +666,8 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             until: until.ms(),
         },
         ErasureNote::ended_claim(key, id),
-        ErasureNote::gap(id, Validity::default(), None),
-        ErasureNote::gap(id, all_time, Some(edition)),
+        ErasureNote::gap(id, Validity::default()),
+        ErasureNote::gap(id, all_time),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
         ErasureNote::superseded_epoch(id, key),

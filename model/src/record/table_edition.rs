@@ -2,7 +2,7 @@
 //!
 //! [`crate::editions`] implements its effect.
 
-use super::edition::{CellKey, ClaimCell, Edition};
+use super::edition::{CellKey, Edition};
 use super::field::{Authors, Brief, Predicate, Subject};
 use super::{Import, OpaqueKind, OpaqueTopic};
 use crate::canonical::{MemberReader, MemberWriter};
@@ -169,15 +169,6 @@ impl TableEdition {
             true => subject.starts_with(prefix),
             false => SubjectPrefix::text_covers(prefix, subject),
         }
-    }
-
-    /// Whether the edition keeps the claims that its table has in `cell`, if there are any.
-    pub fn keeps(&self, cell: ClaimCell<'_>) -> bool {
-        let is_in_scope = self.keeping == KeptCells::Scope
-            && self.lists.predicates.contains(cell.predicate)
-            && self.lists.periods.contains(cell.period)
-            && !self.lists.lacking.contains(&cell.key());
-        self.covers(cell.subject) && (is_in_scope || self.lists.kept.contains(&cell.key()))
     }
 
     /// Whether the edition may have replaced claims in cells that it does not list.

@@ -5,7 +5,7 @@
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
 use crate::erasure::notes::{DatedNotes, is_imported, name_of};
-use crate::erasure::questions::{editions_of, examine_page};
+use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
 use crate::erasure::replaced::QuestionErasure;
 use crate::read::gather::lookup::find_record;
@@ -15,7 +15,7 @@ use api::database::{
     ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, StoredEnvelope, ValidAt,
 };
 use api_types::admin::RelatedClaims;
-use model::editions::{EditionId, EditionLineage, erased_claim_note};
+use model::editions::{EditionId, erased_claim_note};
 use model::erasure::{ErasureNote, claim_note, name_note, named_value_note, value_note};
 use model::identities::Identities;
 use model::lens::Rule;
@@ -152,9 +152,7 @@ impl Erasures {
         };
         plan.selection.follow_aliases = true;
         let view = ReadView::at_present(&self.gatherer).await?;
-        let signer = claim.authors.as_slice().first().copied();
-        let editions = editions_of(&view, signer.unwrap_or(AgentId([0; 32]))).await?;
-        let examine = move |it: &LoadedQuestion<'_>| ExaminedClaim::of(it, id, &editions.lineage);
+        let examine = move |it: &LoadedQuestion<'_>| ExaminedClaim::of(it, id);
         let examined = examine_page(&view, plan, examine).await?.results.pop();
         Ok(examined.transpose()?.flatten())
     }
@@ -205,14 +203,14 @@ impl Erasures {
 }
 
 impl ExaminedClaim {
-    fn of(question: &LoadedQuestion<'_>, id: RecordId, lineage: &EditionLineage) -> Option<Self> {
+    fn of(question: &LoadedQuestion<'_>, id: RecordId) -> Option<Self> {
         let claims = question.views(0..question.claims.len());
         let erasure = ClaimErasure::of(&claims, id)?;
         let (copies, same_value): (Vec<_>, Vec<_>) =
             erasure.same_value().partition(|it| erasure.is_copy(it));
         let copies = Vec::from_iter(copies.iter().map(|it| it.id));
         let going = BTreeSet::from_iter(copies.iter().chain([&id]));
-        let effects = QuestionErasure::of(question, &claims, lineage, |it| going.contains(&it.id));
+        let effects = QuestionErasure::of(question, &claims, |it| going.contains(&it.id));
         Some(Self {
             erased: erasure.erased.clone(),
             notes: effects.notes(),

@@ -1,7 +1,7 @@
 //! Keeps the effect that an import has outside its own cells, before its claims are erased.
 //!
 //! An edition lists the cells in which it replaces claims. It does not list the source's claims for
-//! overlapping periods, so those are searched for, and get notes.
+//! overlapping periods, so those are searched for.
 
 use crate::erasure::claim::{mark, signer};
 use crate::erasure::effects::{NAMED_MAX, not_read};
@@ -86,7 +86,7 @@ fn effects_on(
     }
     let claims = question.views(0..question.claims.len());
     let goes = |claim: &_| signer(claim) == key && mark(claim).is_some_and(|it| it.edition == id);
-    let erasure = QuestionErasure::of(question, &claims, lineage, goes).of_whole(id);
+    let erasure = QuestionErasure::of(question, &claims, goes).of_whole(lineage.edition(id));
     ImportEffects {
         notes: erasure.notes(),
         not_ended: erasure.not_ended(),
@@ -125,8 +125,8 @@ fn have_overlap(names: BTreeSet<&String>) -> bool {
 
 fn too_many_notes() -> EraseError {
     let expected = format!(
-        "an import that replaces at most {NOTES_MAX} claims that its edition does not list, such \
-         as those for other periods; undo it first, so that they count again, or erase its prefix"
+        "an import of which at most {NOTES_MAX} claims affect others that its edition does not \
+         list, such as those for overlapping periods; erase its prefix instead"
     );
     let refusal = InputRefusal::new(RefusalCode::UnknownValue, "import", expected);
     SubmitError::Refused(refusal).into()

@@ -140,7 +140,7 @@ pub struct SubjectErasure {
     /// Whether the import's table has later editions, which lose the cells that they kept from it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_editions: bool,
-    /// For an import: up to 100 claims that it had replaced, and that may count again.
+    /// For an import: up to 100 claims that it had replaced, and that count again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub may_count_again: Vec<String>,
     /// For a prefix, an import and `progress`: how many records the answering node has ever erased.

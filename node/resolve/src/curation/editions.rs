@@ -82,38 +82,11 @@ impl EditionLookup {
                 *since = lineage.notes.changed_at(Stamp::MAX).max(*since);
             }
         }
-        self.find_gaps(view, question)?;
+        add_noted_gaps(view, question);
         self.since = self.since.max(question.effects.since);
         if version.has(LensFeature::Confirmations) && self.may_have(view, ALL_EDITIONS)? {
             self.confirm(view, question, records)?;
         }
-        Ok(())
-    }
-
-    /// Finds the periods in which erased claims had replaced those of `question`.
-    fn find_gaps(
-        &mut self,
-        view: GlobalView<'_>,
-        question: &mut EditedQuestion<'_, '_>,
-    ) -> Result<(), ContextError> {
-        let noted = view.reader.erasure_notes(|notes| {
-            let gaps = (question.claims.iter()).flat_map(|claim| {
-                let own = notes.gaps_in(claim.id).iter();
-                own.map(move |gap| (*gap, claim.id, claim.authors))
-            });
-            Vec::from_iter(gaps.filter(|(gap, ..)| gap.since <= view.as_of))
-        });
-        let effects = &mut question.effects;
-        for (gap, claim, authors) in noted {
-            effects.since = effects.since.max(gap.since);
-            if let (Some(tag), [source]) = (gap.edition, authors)
-                && self.with(view, source.into(), |it| it.is_taken_back(tag))?
-            {
-                continue;
-            }
-            effects.gaps.entry(claim).or_default().push(gap);
-        }
-        (effects.gaps.values_mut()).for_each(|gaps| gaps.sort_unstable());
         Ok(())
     }
 
@@ -397,6 +370,20 @@ impl EditionLookup {
         }
         Ok(true)
     }
+}
+
+/// Adds the periods in which erased claims without an edition had replaced those of `question`.
+fn add_noted_gaps(view: GlobalView<'_>, question: &mut EditedQuestion<'_, '_>) {
+    let effects = &mut question.effects;
+    view.reader.erasure_notes(|notes| {
+        for claim in &*question.claims {
+            for gap in (notes.gaps_in(claim.id).iter()).filter(|it| it.since <= view.as_of) {
+                effects.since = effects.since.max(gap.since);
+                effects.gaps.entry(claim.id).or_default().push(*gap);
+            }
+        }
+    });
+    (effects.gaps.values_mut()).for_each(|gaps| gaps.sort_unstable());
 }
 
 /// Finds the claims that editions had excluded when each decision without a basis was accepted, so

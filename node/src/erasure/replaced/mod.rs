@@ -1,7 +1,8 @@
 //! Makes the notes that keep claims ended once those that replaced them are erased.
 //!
-//! The lens says which claims are replaced, and when. A note ends such a claim only if no undo of
-//! a third import could have changed that. Otherwise the reply names it, so no value is lost.
+//! An imported claim leaves its shape, with which its source's editions go on deciding. For any
+//! other claim, the lens says which claims it replaces, and when. The reply names those that no
+//! note ends.
 
 mod cells;
 mod facts;
@@ -12,7 +13,7 @@ use crate::erasure::notes::DatedNotes;
 use api::database::ClaimView;
 use facts::{ClaimFacts, indices};
 use model::RecordId;
-use model::editions::{ClaimRole, EditionId, EditionLineage};
+use model::editions::ClaimRole;
 use model::erasure::ErasureNote;
 use model::lens::ExclusionReason;
 use model::record::{CellKey, TableEdition, Validity};
@@ -24,8 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct QuestionErasure<'a> {
     question: &'a LoadedQuestion<'a>,
     timeline: QuestionTimeline<'a>,
-    /// The editions of the source of the going claims.
-    lineage: &'a EditionLineage,
     going: BTreeMap<usize, ClaimFacts<'a>>,
     staying: BTreeMap<usize, ClaimFacts<'a>>,
     /// The cells in which a staying claim is upheld.
@@ -43,7 +42,7 @@ enum ReplacedFate {
     Noted,
     /// It counts again, and the reply says so.
     Named,
-    /// The editions decide on it, or the erased claim has no effect on it.
+    /// Its editions decide on it, or the erased claim has no effect on it.
     LeftAlone,
 }
 
@@ -52,7 +51,6 @@ impl<'a> QuestionErasure<'a> {
     pub(super) fn of(
         question: &'a LoadedQuestion<'a>,
         claims: &'a [ClaimView],
-        lineage: &'a EditionLineage,
         goes: impl Fn(&ClaimView) -> bool,
     ) -> Self {
         let resolution = question.how().resolve(&question.claims, &question.context);
@@ -68,7 +66,6 @@ impl<'a> QuestionErasure<'a> {
         Self {
             question,
             timeline: question.timeline(),
-            lineage,
             live_cells: live.map(|it| it.cell_key).collect(),
             added_cells: added.map(|it| it.cell_key).collect(),
             going,
@@ -77,10 +74,10 @@ impl<'a> QuestionErasure<'a> {
         }
     }
 
-    /// Says that all claims of `edition` go.
-    pub(super) fn of_whole(self, edition: EditionId) -> Self {
+    /// Says that all claims of an edition go.
+    pub(super) fn of_whole(self, whole_edition: Option<&'a TableEdition>) -> Self {
         Self {
-            whole_edition: self.lineage.edition(edition),
+            whole_edition,
             ..self
         }
     }
@@ -90,28 +87,19 @@ impl<'a> QuestionErasure<'a> {
     pub(super) fn notes(&self) -> DatedNotes {
         let mut notes = self.superseded_notes();
         notes.extend(self.replaced_cells());
-        notes.extend(self.cells_ended_by_keepers());
-        notes.extend(self.restated_cells());
-        let mut by_edition = BTreeMap::<_, Vec<_>>::new();
-        for claim in self.in_force() {
-            by_edition.entry(claim.edition()).or_default().push(claim);
-        }
-        for (edition, newer) in by_edition {
-            let Some(first) = newer.iter().min_by_key(|it| it.view.received_at) else {
-                continue;
-            };
-            let mut replaced =
-                self.replaced_by(&indices(newer.iter().copied()), ReplacedFate::Noted);
-            let mut own = match edition {
-                None => self.take_wholly_ended(&mut replaced, first),
-                Some(_) => Vec::new(),
-            };
+        notes.extend(self.shapes());
+        for newer in self.in_force().filter(|it| it.mark.is_none()) {
+            let mut replaced = self.replaced_by(&[newer.at], ReplacedFate::Noted);
+            let mut own = self.take_wholly_ended(&mut replaced, newer);
             for ReplacedClaim { at, periods } in replaced {
                 let id = self.staying.get(&at).map(|it| it.view.id);
-                let gap = |period| Some(ErasureNote::gap(id?, period, edition));
-                own.extend(periods.into_iter().filter_map(gap));
+                own.extend(
+                    periods
+                        .into_iter()
+                        .filter_map(|it| Some(ErasureNote::gap(id?, it))),
+                );
             }
-            notes.extend(own.into_iter().map(|it| (it, first.view.received_at)));
+            notes.extend(own.into_iter().map(|it| (it, newer.view.received_at)));
         }
         notes
     }
@@ -153,7 +141,13 @@ impl<'a> QuestionErasure<'a> {
             ReplacedFate::LeftAlone
         } else if self.is_apart(older, newer) || (is_in_cell && continues(newer, older)) {
             ReplacedFate::Named
-        } else if self.is_left_to_edition(older, newer) || self.has_lost_reach(newer, older) {
+        } else if newer.mark.is_some() {
+            // Editions reach only the claims that their source has signed alone.
+            match older.body().authors == newer.body().authors {
+                true => ReplacedFate::LeftAlone,
+                false => ReplacedFate::Named,
+            }
+        } else if self.has_lost_reach(newer, older) {
             ReplacedFate::LeftAlone
         } else if is_in_cell || self.always_outranks(newer, older) {
             ReplacedFate::Noted
@@ -186,13 +180,7 @@ impl<'a> QuestionErasure<'a> {
     /// Whether `newer` comes after a claim of another cell as they were signed. Otherwise it owes
     /// its rank to an edition that kept it or added to it, and that may be undone.
     fn always_outranks(&self, newer: &ClaimFacts<'_>, older: &ClaimFacts<'_>) -> bool {
-        let file_lacks_it = |id: EditionId| {
-            let edition = self.lineage.edition(id);
-            older.edition() < Some(id) && !edition.is_some_and(|it| it.keeps(older.cell()))
-        };
-        older.lies_under(newer)
-            && !self.added_cells.contains(&newer.cell_key)
-            && newer.edition().is_none_or(file_lacks_it)
+        older.lies_under(newer) && !self.added_cells.contains(&newer.cell_key)
     }
 
     /// Whether `newer` would replace `older` once a co-author moves on, or an addition is undone.
@@ -200,7 +188,7 @@ impl<'a> QuestionErasure<'a> {
         let cells = [older.cell_key, newer.cell_key];
         let is_beside_addition = older.cell_key != newer.cell_key
             && cells.iter().any(|it| self.added_cells.contains(it))
-            && !newer.has_role(ClaimRole::Adds);
+            && newer.mark.is_none();
         older.lies_under(newer)
             && match older.is_by_authors_of(newer) {
                 true => is_beside_addition && older.is_upheld(),
@@ -229,7 +217,7 @@ impl<'a> QuestionErasure<'a> {
             let parent = self.staying.values().find(|it| it.view.id == id)?;
             let note = match parent.body().authors.as_slice() {
                 [_] => ErasureNote::ended_claim(signer(parent.view), id),
-                _ => ErasureNote::gap(id, Validity::default(), None),
+                _ => ErasureNote::gap(id, Validity::default()),
             };
             (self.timeline.supersedes(newer.at, parent.at))
                 .then_some((note, newer.view.received_at))
