@@ -221,6 +221,30 @@ fn a_value_without_a_period_stays_ended_by_a_kept_one_that_is_erased() {
 }
 
 #[test]
+fn later_files_act_as_if_an_erased_value_were_stored() {
+    let [wide, both] = ["2019-2021,wide", "2020,later 2021,secret"];
+    for (before, after, expected) in [
+        (&[wide, both][..], &[wide][..], "wide later -"),
+        (
+            &["2021,secret 2019-2021,wide"],
+            &["2020,later", "2021,secret 2019-2021,wide"],
+            "wide later wide",
+        ),
+        (
+            &["2020,old", "2019-2021,secret"],
+            &["2019-2021,other", "2019-2021,secret"],
+            "- - -",
+        ),
+    ] {
+        let node = NodeFolder::start();
+        import_periods(&node, before);
+        erase_value(&node, "secret");
+        import_periods(&node, after);
+        assert_eq!(phones_by_year(&node), expected, "{before:?}");
+    }
+}
+
+#[test]
 fn an_erasure_takes_no_value_of_its_own_file_from_a_later_undo() {
     let both = "2019-2021,kept 2020,secret";
     for files in [

@@ -5,28 +5,89 @@
 //! with it. All that depends on which editions are in force, so it is decided anew for each read.
 
 use super::effects::DecidedCell;
-use super::{EditedQuestion, SourceClaim, SourceEditions};
+use super::{ClaimRole, EditedQuestion, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, ClaimShape};
-use crate::lens::{Cardinality, ClaimValue, NO_TEXT, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
-use crate::record::{ClaimCell, ClaimMarks, Lifecycle};
+use crate::lens::{Cardinality, ClaimValue, NO_TEXT, StoredClaim, TIMESTAMP_LEAD_MS_MAX, clamped};
+use crate::record::{ClaimCell, ClaimMarks, EditionDating, Lifecycle};
 use crate::{RecordId, Stamp, Timestamp};
 use std::collections::BTreeMap;
 
 /// Stands for the name of a period that no edition and no stored claim has.
-const UNKNOWN_PERIOD: &str = "\0";
+pub(super) const UNKNOWN_PERIOD: &str = "\0";
 
 impl<'s> SourceEditions<'s> {
-    /// Returns `own` with the erased claims on their subjects and predicates; `None` if there are
-    /// none.
+    /// Returns `own` with the erased and the missing claims on their subjects and predicates;
+    /// `None` if there are none that matter.
     pub(super) fn with_erased<'a>(&self, own: &[SourceClaim<'a>]) -> Option<Vec<SourceClaim<'a>>>
     where
         's: 'a,
     {
-        let lineage = self.lineage;
-        let noted = Some(&lineage.notes.claims).filter(|it| !it.is_empty())?;
-        let questions = own
+        let mut all = self.noted_beside(own);
+        let has_one_cell = own.array_windows().all(|[one, next]| one.cell == next.cell);
+        if all.is_empty() && (has_one_cell || !self.lineage.has_replaced()) {
+            return None;
+        }
+        all.extend(own);
+        all.sort_unstable_by_key(|it| (it.cell, it.mark, it.signed, it.claim.id));
+        let cells = all.chunk_by(|one, next| one.cell == next.cell);
+        let missing = Vec::from_iter(cells.flat_map(|it| self.missing_claims(it)));
+        all.extend(missing);
+        (all.len() > own.len()).then_some(all)
+    }
+
+    /// Makes up a claim for each edition that has replaced one of a cell's sorted `claims`, and
+    /// whose own is missing without a shape. An import that left an erased value out is like that.
+    fn missing_claims<'a>(&self, claims: &[SourceClaim<'a>]) -> Vec<SourceClaim<'a>> {
+        let mut missing = Vec::<SourceClaim<'a>>::new();
+        let listed = claims
             .iter()
-            .map(|it| ((it.cell.subject, it.cell.predicate), it));
+            .take(1)
+            .flat_map(|it| self.lineage.listing_replaced(it.cell));
+        for id in listed {
+            let (earlier, later) =
+                claims.split_at(claims.partition_point(|it| it.edition() < Some(id)));
+            let is_present = later.first().is_some_and(|it| it.edition() == Some(id));
+            let complete = self.lineage.find(id).filter(|it| it.counts && !is_present);
+            let previous = earlier.last().into_iter().chain(missing.last());
+            let Some((complete, previous)) = complete.zip(previous.max_by_key(|it| it.edition()))
+            else {
+                continue;
+            };
+            let timestamp = match complete.edition.dating {
+                EditionDating::Dated(date) => date,
+                EditionDating::Undated if previous.erased.is_none() => complete.edition.timestamp,
+                // The edition would have kept the erased claim, had it been stored.
+                EditionDating::Undated | EditionDating::PerClaim => previous.signed,
+            };
+            let shape = ClaimShape {
+                mark: EditionMark {
+                    edition: id,
+                    role: ClaimRole::Replaces,
+                },
+                period: ClaimShape::period_hash(previous.cell.period),
+                validity: previous.claim.validity,
+                timestamp: clamped(timestamp, complete.completed_at),
+                replaces: true,
+            };
+            // In a cell without a name, the claim may have had any period.
+            if !previous.cell.period.is_empty() || !shape.validity.is_bounded() {
+                let made_up = [previous.claim.id.0, complete.edition.import.0].concat();
+                let made_up = RecordId(*blake3::hash(&made_up).as_bytes());
+                missing.push(previous.reshaped(shape, made_up, complete.completed_at));
+            }
+        }
+        missing
+    }
+
+    /// The erased claims whose shapes are noted for the subjects and predicates of `own`.
+    fn noted_beside<'a>(&self, own: &[SourceClaim<'a>]) -> Vec<SourceClaim<'a>>
+    where
+        's: 'a,
+    {
+        let lineage = self.lineage;
+        let noted = &lineage.notes.claims;
+        let asked = own.iter().take_while(|_| !noted.is_empty());
+        let questions = asked.map(|it| ((it.cell.subject, it.cell.predicate), it));
         let mut erased = Vec::new();
         for model in BTreeMap::from_iter(questions).into_values() {
             let question = ClaimCell {
@@ -49,7 +110,7 @@ impl<'s> SourceEditions<'s> {
                 });
             }
         }
-        (!erased.is_empty()).then(|| [own, &erased].concat())
+        erased
     }
 }
 
@@ -117,6 +178,7 @@ pub(super) fn leave_gaps(
                         note: newer.claim.id,
                         period,
                         since: newer.claim.received_at,
+                        is_fixed: false,
                     });
                 }
             }

@@ -166,13 +166,7 @@ impl EditionLineage {
     /// The editions that are known to have replaced the claims in a cell, ascending. One whose
     /// claims are erased, and that lists no cells, is taken to have replaced all of its scope.
     pub(super) fn replacing(&self, cell: ClaimCell<'_>) -> Vec<EditionId> {
-        let mut found = Vec::new();
-        if !self.replaced.is_empty() {
-            let key = cell.key();
-            let first = self.replaced.partition_point(|(it, _)| *it < key);
-            let listed = self.replaced.iter().skip(first);
-            found.extend(listed.map_while(|(it, id)| (*it == key).then_some(*id)));
-        }
+        let mut found = Vec::from_iter(self.listing_replaced(cell));
         let erased = (self.erased_unlisted.iter()).filter_map(|at| self.editions.get(*at));
         let has_cell = |it: &TableEdition| {
             it.covers(cell.subject)
@@ -183,6 +177,23 @@ impl EditionLineage {
         };
         found.extend(erased.filter(|it| has_cell(&it.edition)).map(|it| it.id));
         found
+    }
+
+    /// Yields the editions that say, or of which a note says, that they have replaced the claims in
+    /// a cell, ascending.
+    pub(super) fn listing_replaced(
+        &self,
+        cell: ClaimCell<'_>,
+    ) -> impl Iterator<Item = EditionId> + use<'_> {
+        let key = (!self.replaced.is_empty()).then(|| cell.key());
+        let first = self.replaced.partition_point(|(it, _)| Some(*it) < key);
+        let listed = self.replaced.iter().skip(first);
+        listed.map_while(move |(it, id)| (Some(*it) == key).then_some(*id))
+    }
+
+    /// Whether [`Self::listing_replaced`] yields an edition for any cell.
+    pub(super) fn has_replaced(&self) -> bool {
+        !self.replaced.is_empty()
     }
 
     /// Whether the source has no complete edition.

@@ -4,10 +4,12 @@
 //! source has there now.
 
 use super::effects::DecidedCell;
+use super::erased::UNKNOWN_PERIOD;
 use super::holders::CellClaims;
 use super::lineage::CompleteEdition;
 use super::{CellStatement, ContentDigest, EditionId, SourceClaim, SourceEditions, ValueKey};
 use crate::lens::{self, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use crate::record::ClaimCell;
 use crate::{AgentId, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,12 +25,15 @@ pub struct TableCell<'a> {
     pub is_of_other_table: bool,
     /// When the latest of the claims that name no edition was made.
     pub loose_until: Option<Timestamp>,
-    /// The values of the statement's claims that count for all of their periods.
+    /// The values of the statement's claims that count, without those that have a fixed gap.
     pub values: Vec<ValueKey>,
     /// The statement's claims, if the next edition can keep them and they have several dates.
     pub series: Vec<DatedDigest>,
     /// The source's claims that a curator has retracted, quarantined or superseded.
     pub overruled: Vec<DatedDigest>,
+    /// The name of the period, if the cell is known only by an erased claim. The statement's cell
+    /// then has none.
+    pub erased_period: Option<String>,
 }
 
 /// The content and the date of one claim.
@@ -76,10 +81,11 @@ impl<'c> ClaimExclusions<'c> {
         self.reasons.get(&claim).copied()
     }
 
-    /// Whether an erased claim had replaced this one in some period. Only a new claim can state
+    /// Whether the claim has a gap that no edition can close, so that only a new claim can state
     /// its value there again.
     fn has_gap(&self, claim: RecordId) -> bool {
-        self.context.editions.gaps.contains_key(&claim)
+        let gaps = self.context.editions.gaps.get(&claim);
+        gaps.is_some_and(|gaps| gaps.iter().any(|it| it.is_fixed))
     }
 
     /// Whether `author` has ever retracted the claim.
@@ -124,7 +130,61 @@ impl SourceEditions<'_> {
         exclusions: &ClaimExclusions<'_>,
     ) -> Vec<TableCell<'a>> {
         let cells = self.decide(own).into_iter();
-        (cells.filter_map(|cell| self.table_cell(cell, head, exclusions))).collect()
+        let cells = cells.filter_map(|cell| self.table_cell(cell, head, exclusions));
+        let mut described = Vec::from_iter(cells);
+        let erased = self.erased_cells(own, head, &described);
+        described.extend(erased);
+        described
+    }
+
+    /// Describes the cells with erased claims that are not `described` yet. The next edition must
+    /// say whether its file has them, or it would keep those claims in force.
+    fn erased_cells<'a>(
+        &mut self,
+        own: &[SourceClaim<'a>],
+        head: Option<EditionId>,
+        described: &[TableCell<'a>],
+    ) -> Vec<TableCell<'a>> {
+        let Some(mut all) = self.with_erased(own) else {
+            return Vec::new();
+        };
+        let known = BTreeSet::from_iter(described.iter().map(|it| it.statement.cell));
+        let head = head.and_then(|it| self.lineage.find(it));
+        let cells = self.decide(&mut all).into_iter().filter_map(|cell| {
+            let erased = cell.claims.iter().rfind(|it| it.erased.is_some())?;
+            let name = |it: &SourceClaim<'_>| {
+                (it.cell.subject, it.cell.predicate) == (erased.cell.subject, erased.cell.predicate)
+            };
+            let model = own.iter().find(|it| name(it))?;
+            let inherited =
+                CellClaims::new(cell.claims, &cell.missing, self.lineage).inheritance(head, None);
+            let is_new = !known.contains(&erased.cell) && erased.cell.period != UNKNOWN_PERIOD;
+            let statement = CellStatement {
+                author: AgentId::from(model.claim.authors.first().filter(|_| is_new)?),
+                cell: ClaimCell {
+                    period: "",
+                    ..model.cell
+                },
+                claims: 0,
+                overruled: 0,
+                digest: None,
+                timestamp: erased.signed,
+                signed_source: None,
+                date: erased.signed,
+                source: None,
+            };
+            Some(TableCell {
+                statement,
+                is_in_table: inherited.has_cell() && inherited.lacking_since.is_none(),
+                is_of_other_table: false,
+                loose_until: None,
+                values: Vec::new(),
+                series: Vec::new(),
+                overruled: Vec::new(),
+                erased_period: Some(erased.cell.period.to_owned()),
+            })
+        });
+        cells.collect()
     }
 
     fn table_cell<'a>(
@@ -199,6 +259,7 @@ impl SourceEditions<'_> {
             values: stated.map(|it| ValueKey::of(it.claim.value)).collect(),
             series,
             overruled: overruled.map(|it| dated(it, exclusions.date(it))).collect(),
+            erased_period: None,
         };
         let matters = described.is_in_table || described.statement.claims > 0;
         (matters || !described.overruled.is_empty()).then_some(described)

@@ -32,12 +32,14 @@ pub struct ErasureNotes {
 /// and still replaces those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClaimGap {
-    /// The id of the gap's note, which stands for the erased claim.
+    /// An id that stands for the erased claim, usually that of its note.
     pub note: RecordId,
     /// The time of validity that the claim lacks.
     pub period: Validity,
     /// When the erased claim was accepted.
     pub since: Stamp,
+    /// False if the gap follows from editions, so that a later one or an undo may close it.
+    pub is_fixed: bool,
 }
 
 /// The notes that concern the editions and claims of one source.
@@ -87,6 +89,7 @@ impl ErasureNotes {
                 note: tombstone.id,
                 period,
                 since: note.since(tombstone),
+                is_fixed: true,
             });
         }
         if let Some(signer) = note.signer() {

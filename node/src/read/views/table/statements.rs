@@ -151,7 +151,8 @@ impl<'a> StatedCell<'a> {
             series: in_table.map(|it| listed(&it.series)).unwrap_or_default(),
             overruled_claims: in_table.map(|it| listed(&it.overruled)).unwrap_or_default(),
             predicate: statement.cell.predicate.to_owned(),
-            period: statement.cell.period.to_owned(),
+            period: (in_table.and_then(|it| it.erased_period.clone()))
+                .unwrap_or_else(|| statement.cell.period.to_owned()),
             claims: statement.claims as u64,
             overruled: statement.overruled as u64,
             digest: statement.digest.map(|digest| digest.to_string()),
