@@ -81,7 +81,7 @@ impl QuestionTimeline<'_> {
     }
 
     /// The indices of the counting claims that have no validity period; `None` if there is no time
-    /// at which they are the only claims that count.
+    /// at which they are the only claims that count, or if they do not return after a value's end.
     fn undated(&self) -> Option<Vec<usize>> {
         let editions = &self.context.editions;
         let (dated, undated): (Vec<_>, Vec<_>) = (self.upheld_claims())
@@ -90,7 +90,11 @@ impl QuestionTimeline<'_> {
         let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
         let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
         let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
-        occurs.then_some(claims)
+        // A time without any claim has no row in a table, where an undated row would cover it.
+        let has_ended = !claims.is_empty()
+            && self.claims.iter().any(|it| it.end.is_some())
+            && self.all_time_from(None).any(|it| it.claims.is_empty());
+        (occurs && !has_ended).then_some(claims)
     }
 }
 
