@@ -170,13 +170,13 @@ fn a_file_states_its_value_again_where_an_erased_one_had_replaced_it() {
 }
 
 #[test]
-fn erasing_an_added_value_leaves_the_rest_of_its_list_until_the_import_is_undone() {
+fn erasing_an_added_value_leaves_the_values_before_it() {
     let node = NodeFolder::start();
     import(&node, "ada,wide", "--period 2019-2021");
     import(&node, "ada,narrow", "--period 2019");
     import(&node, "ada,added", "--period 2019-2021 --add");
     assert!(erase_value(&node, "added")["may_count_again"].is_null());
-    assert_eq!(phones_by_year(&node), "wide wide wide");
+    assert_eq!(phones_by_year(&node), "narrow wide wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "narrow wide wide");
 }
@@ -224,11 +224,29 @@ fn a_value_without_a_period_stays_ended_by_a_kept_one_that_is_erased() {
 fn later_files_act_as_if_an_erased_value_were_stored() {
     let [wide, both] = ["2019-2021,wide", "2020,later 2021,secret"];
     for (before, after, expected) in [
-        (&[wide, both][..], &[wide][..], "wide later -"),
+        (&[wide, both][..], &[wide][..], "wide wide wide"),
+        (
+            &["2021,a 2020-2022,secret", "2021,b"],
+            &[
+                "2019-2021,c 2020-2022,secret 2020,d",
+                "2021,b 2020-2022,secret",
+            ],
+            "c - b",
+        ),
+        (
+            &["2020,secret 2019-2021,b", "2020,secret 2021,d"],
+            &["2020,secret 2021,e", "2021,e"],
+            "b - e",
+        ),
+        (
+            &["2020,secret 2019-2021,b", "2020,secret 2021,d"],
+            &["2020,secret 2019-2021,b"],
+            "b b b",
+        ),
         (
             &["2021,secret 2019-2021,wide"],
             &["2020,later", "2021,secret 2019-2021,wide"],
-            "wide later wide",
+            "wide wide wide",
         ),
         (
             &["2020,old", "2019-2021,secret"],
@@ -242,6 +260,57 @@ fn later_files_act_as_if_an_erased_value_were_stored() {
         import_periods(&node, after);
         assert_eq!(phones_by_year(&node), expected, "{before:?}");
     }
+}
+
+#[test]
+fn a_row_that_is_left_out_as_erased_hides_the_values_since_its_claim() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret", "--period 2021 --prune");
+    import(&node, "ada,wide", "--period 2019-2021 --prune");
+    erase_value(&node, "secret");
+    import(&node, "ada,undated", "");
+    import(&node, "ada,secret", "--period 2021");
+    assert_eq!(phones_by_year(&node), "wide wide -");
+}
+
+#[test]
+fn a_file_takes_its_periods_back_without_signing_its_unchanged_rows() {
+    let node = NodeFolder::start();
+    let [first, second] = ["2020,a 2019-2021,wide", "2020,b 2019-2021,wide"];
+    import_periods(&node, &[first, second, second, "2021,late", second]);
+    assert_eq!(node.prints("record export").matches("\"wide\"").count(), 1);
+    assert!(phones_by_year(&node).ends_with("wide"));
+    import_periods(&node, &["2019-2021,wide"]);
+    assert_eq!(table_with(&node, IN_2020), "ada,2019-2021,wide");
+}
+
+#[test]
+fn an_addition_hides_no_value_and_revives_none() {
+    let node = NodeFolder::start();
+    import_periods(&node, &["2019-2021,wide", "2020,narrow"]);
+    import(&node, "ada,added", "--period 2019-2021 --add");
+    assert_eq!(table_with(&node, IN_2020), "ada,2020,added; narrow");
+    assert_eq!(
+        table_with(&node, "--valid-at 2021-06-01"),
+        "ada,2019-2021,added; wide"
+    );
+
+    let node = NodeFolder::start();
+    let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";
+    node.write("staff.csv", rows);
+    node.run(&format!("{IMPORT} --date {{on}}"));
+    import(&node, "ada,added", "--add");
+    assert!(!table(&node).contains("old") && table(&node).contains("new"));
+}
+
+#[test]
+fn an_undated_value_has_no_row_for_the_time_after_its_successor_has_ended() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("assert p://ada phone old");
+    node.run("assert p://ada phone new --valid-from 2020-01-01");
+    node.run("record value end p://ada phone new --period 2021");
+    assert_eq!(table(&node), "ada,before 2020-01-01,old ada,2020,new");
 }
 
 #[test]
@@ -290,13 +359,13 @@ fn an_erased_claim_ends_its_predecessor_after_the_undo_of_an_erased_import() {
 }
 
 #[test]
-fn undoing_an_addition_brings_back_what_an_erased_value_had_hidden_only_beside_it() {
+fn an_addition_to_an_erased_value_hides_no_value_of_another_period() {
     let node = NodeFolder::start();
     import(&node, "ada,first", "--period 2020");
     import(&node, "ada,wide", "--period 2019-2021");
     import(&node, "ada,added", "--period 2020 --add");
     erase_value(&node, "first");
-    assert_eq!(phones_by_year(&node), "wide added wide");
+    assert_eq!(table_with(&node, IN_2020), "ada,2020,added; wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "wide wide wide");
 }

@@ -43,6 +43,7 @@ fn the_example_comes_out_as_the_page_says() {
             position: None,
             added: None,
             subject: "",
+            restated_at: Stamp::ZERO,
             linked_signers: None,
             is_of_a_set: false,
             marks: model::record::ClaimMarks::default(),

@@ -85,6 +85,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
                 position: None,
                 added: None,
                 subject: "",
+                restated_at: Stamp::ZERO,
                 linked_signers: None,
                 is_of_a_set: false,
                 marks: model::record::ClaimMarks::default(),

@@ -6,11 +6,12 @@
 //! retraction.
 
 use super::erased::leave_gaps;
-use super::holders::{CellClaims, CellHolder, CellState};
+use super::holders::{CellClaims, CellState};
+use super::ranks::{StatementRank, rank};
 use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, SourceNotes};
-use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
-use crate::record::{EditionDating, TableEdition, Validity};
+use crate::lens::{Cardinality, ExclusionReason, NO_TEXT, StoredClaim, clamped};
+use crate::record::{EditionDating, Validity};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,11 +89,11 @@ impl<'s> SourceEditions<'s> {
     }
 
     fn apply_to(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
-        let cells = self.decide(own);
-        let timestamps = timestamps(&cells);
-        for (cell, timestamp) in cells.iter().zip(timestamps.iter().copied()) {
-            let is_joined = self.hold(cell, timestamp, question);
-            self.drop_others(cell, timestamp, question);
+        let mut cells = self.decide(own);
+        let ranks = rank(&mut cells);
+        for (cell, rank) in cells.iter().zip(&ranks) {
+            let is_joined = self.hold(cell, rank, question);
+            self.drop_others(cell, rank, question);
             let completed = cell.state.rests_on.iter().map(|it| it.completed_at);
             // Before the holder's claims, other editions decided on the cell's other claims.
             let has_past = is_joined || cell.others().next().is_some();
@@ -100,7 +101,7 @@ impl<'s> SourceEditions<'s> {
             let since = &mut question.effects.since;
             *since = completed.chain(stated).fold(*since, Stamp::max);
         }
-        leave_gaps(&cells, &timestamps, question);
+        leave_gaps(&cells, &ranks, question);
     }
 
     /// Whether [`Self::apply`] leaves a claim with this mark as it was signed, in whichever cell,
@@ -146,24 +147,20 @@ impl<'s> SourceEditions<'s> {
         cells
     }
 
-    /// Dates the claims that a cell's holder has, and gives them `timestamp` if there is one.
-    /// Returns whether that changed a timestamp.
+    /// Dates the claims that a cell's holder has, and gives them their `rank`. Returns whether that
+    /// changed what a lens sees of one.
     fn hold(
         &self,
         cell: &DecidedCell<'_, '_, '_>,
-        timestamp: Option<Timestamp>,
+        rank: &StatementRank<'_>,
         question: &mut EditedQuestion<'_, '_>,
     ) -> bool {
-        let Some(holder) = cell.state.holder else {
+        let Some(latest) = cell.state.holder else {
             return false;
         };
-        let date = holder.complete.and_then(|it| match it.edition.dating {
-            EditionDating::Dated(date) => Some(clamped(date, it.completed_at)),
-            EditionDating::Undated | EditionDating::PerClaim => None,
-        });
         for own in cell.added_later() {
             if let Some(claim) = question.claims.get_mut(own.at) {
-                claim.timestamp = timestamp.unwrap_or(own.signed);
+                rank.apply(own, claim);
             }
         }
         let mut is_joined = false;
@@ -171,11 +168,18 @@ impl<'s> SourceEditions<'s> {
             let Some(claim) = question.claims.get_mut(own.at) else {
                 continue;
             };
-            claim.timestamp = timestamp.unwrap_or(own.signed);
-            is_joined |= claim.timestamp != own.signed;
+            rank.apply(own, claim);
+            is_joined |= claim.timestamp != own.signed || rank.adds_beside;
+            let stated_by = rank.edition.filter(|_| !rank.is_beside(own));
+            let holder = stated_by.unwrap_or(latest);
             if own.edition() == Some(holder.id) && claim.timestamp == own.signed {
                 continue;
             }
+            let is_dated = !rank.is_earlier_row(own) && (stated_by.is_some() || own.is_added());
+            let date = holder.complete.and_then(|it| match it.edition.dating {
+                EditionDating::Dated(date) if is_dated => Some(clamped(date, it.completed_at)),
+                EditionDating::Dated(_) | EditionDating::Undated | EditionDating::PerClaim => None,
+            });
             let Some(edition) = self.lineage.import(holder.id) else {
                 continue;
             };
@@ -202,7 +206,7 @@ impl<'s> SourceEditions<'s> {
     fn drop_others(
         &mut self,
         cell: &DecidedCell<'_, '_, '_>,
-        timestamp: Option<Timestamp>,
+        rank: &StatementRank<'_>,
         question: &mut EditedQuestion<'_, '_>,
     ) {
         let state = &cell.state;
@@ -212,8 +216,9 @@ impl<'s> SourceEditions<'s> {
         let period = |it: &SourceClaim<'_>| (it.claim.validity.from(), it.claim.validity.to());
         let mut outdating = BTreeMap::new();
         let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
-        for held in cell.held().filter(|it| replaces && it.claim.is_active()) {
-            let time = clamped(timestamp.unwrap_or(held.signed), held.claim.received_at);
+        let stated = cell.held().filter(|it| !rank.is_beside(it));
+        for held in stated.filter(|it| replaces && it.claim.is_active()) {
+            let time = clamped(rank.timestamp_of(held), held.claim.received_at);
             let earliest = outdating.entry(period(held)).or_insert(time);
             *earliest = time.min(*earliest);
         }
@@ -278,16 +283,28 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
 
     /// The loose claims that the source has added to the held ones.
     fn added_later(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
-        self.others().filter(|own| {
-            own.claim.added.is_some()
-                && !own.is_marked()
-                && !own.is_adopted(self.state.adopts_until)
-                && self.held().any(|it| it.signed == own.signed)
+        self.later_loose().filter(|own| {
+            own.claim.added.is_some() && self.held().any(|it| it.signed == own.signed)
         })
     }
 
-    fn latest_held(&self) -> Option<Timestamp> {
-        self.held().map(|it| it.signed).max()
+    /// The loose claims that no edition has adopted.
+    pub(super) fn later_loose(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+        (self.others()).filter(|it| !it.is_marked() && !it.is_adopted(self.state.adopts_until))
+    }
+
+    /// The claims that no edition has replaced or dropped.
+    pub(super) fn standing(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+        self.held().chain(self.later_loose())
+    }
+
+    /// The claims that the holder does not have only because their values were added again.
+    pub(super) fn repeated(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+        (self.state.repeated.iter()).filter_map(|at| self.claims.get(*at))
+    }
+
+    pub(super) fn period(&self) -> &'a str {
+        self.claims.first().map_or(NO_TEXT, |it| it.cell.period)
     }
 
     fn holder_id(&self) -> Option<EditionId> {
@@ -295,31 +312,8 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
     }
 
     /// Whether the cell has values that an import has added.
-    fn has_additions(&self) -> bool {
+    pub(super) fn has_additions(&self) -> bool {
         self.held().any(SourceClaim::is_added)
-    }
-
-    /// Whether an earlier edition holds this cell than the `other`, which is for the same period.
-    fn precedes(&self, other: Option<&Self>) -> bool {
-        let period = |cell: &Self| cell.claims.first().map(|it| it.cell.period);
-        other.is_some_and(|it| {
-            self.holder_id().is_some()
-                && self.holder_id() < it.holder_id()
-                && period(self) == period(it)
-        })
-    }
-
-    fn holder_is(&self, holder: CellHolder<'_>) -> bool {
-        self.state.holder.is_some_and(|it| it.id == holder.id)
-    }
-
-    /// Whether the held claims stand side by side, whatever their own timestamps.
-    fn is_one_statement(&self, holder: CellHolder<'_>) -> bool {
-        let has_own_dates = |it: &TableEdition| it.dating == EditionDating::PerClaim;
-        match holder.role {
-            Some(role) => role == ClaimRole::Adds,
-            None => !holder.complete.is_some_and(|it| has_own_dates(&it.edition)),
-        }
     }
 
     /// When the first of the holder's own claims was accepted.
@@ -328,45 +322,6 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         let own = self.held().filter(|it| it.edition() == Some(holder.id));
         own.map(|it| it.claim.received_at).min()
     }
-}
-
-/// For each cell, the timestamp that its held claims get, if they get one.
-fn timestamps(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<Option<Timestamp>> {
-    let overlapping = overlapping(cells);
-    let others = || overlapping.iter().filter_map(|at| cells.get(*at));
-    let of_statement = |at: usize, cell: &DecidedCell<'_, '_, '_>| {
-        let holder = cell.state.holder?;
-        let dating = holder.complete.map(|it| it.edition.dating);
-        match dating.filter(|_| overlapping.binary_search(&at).is_ok()) {
-            Some(EditionDating::Dated(date)) => cell.latest_held().max(Some(date)),
-            Some(EditionDating::Undated) => {
-                let together = others().filter(|it| it.holder_is(holder));
-                together.filter_map(DecidedCell::latest_held).max()
-            }
-            Some(EditionDating::PerClaim) | None if cell.is_one_statement(holder) => {
-                cell.latest_held()
-            }
-            Some(EditionDating::PerClaim) | None => None,
-        }
-    };
-    let all = cells.iter().enumerate();
-    let mut timestamps = Vec::from_iter(all.map(|(at, cell)| of_statement(at, cell)));
-    // Added values join the statement that the source had made under an alias of their cell.
-    let mut adding = overlapping.clone();
-    adding.retain(|at| cells.get(*at).is_some_and(DecidedCell::has_additions));
-    adding.sort_by_key(|at| cells.get(*at).and_then(DecidedCell::holder_id));
-    for at in adding {
-        let earlier = overlapping.iter().filter_map(|other| {
-            let cell = cells.get(*other).filter(|it| it.precedes(cells.get(at)))?;
-            timestamps.get(*other).copied()?.or(cell.latest_held())
-        });
-        let stated = cells.get(at).into_iter().flat_map(DecidedCell::held);
-        let stated = stated.filter(|it| !it.is_added()).map(|it| it.signed).max();
-        if let Some((joined, own)) = earlier.max().zip(timestamps.get_mut(at)) {
-            *own = stated.max(Some(joined));
-        }
-    }
-    timestamps
 }
 
 /// An edition that answers a question by named periods replaces the source's earlier answer
@@ -394,19 +349,10 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     };
     let DecidedCell { claims, state, .. } = first;
     (state.held).retain(|at| is_added_to && claims.get(*at).is_some_and(stays));
+    state.repeated.clear();
     state.holder.take_if(|_| !is_added_to);
+    state.stated_by = None;
     state.rest_on(Some(latest));
     state.rests_on.push(latest);
     state.is_pruned = true;
-}
-
-/// The sorted indices of the cells that have claims valid at the same time as another cell's: under
-/// an alias, or for overlapping periods.
-fn overlapping(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<usize> {
-    if cells.len() < 2 {
-        return Vec::new();
-    }
-    let periods = (cells.iter().enumerate())
-        .flat_map(|(at, cell)| cell.claims.iter().map(move |it| (it.claim.validity, at)));
-    Vec::from_iter(super::overlapping_cells(periods))
 }

@@ -5,11 +5,12 @@
 //! with it. All that depends on which editions are in force, so it is decided anew for each read.
 
 use super::effects::DecidedCell;
+use super::ranks::StatementRank;
 use super::{ClaimRole, EditedQuestion, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, ClaimShape};
 use crate::lens::{Cardinality, ClaimValue, NO_TEXT, StoredClaim, TIMESTAMP_LEAD_MS_MAX, clamped};
 use crate::record::{ClaimCell, ClaimMarks, EditionDating, Lifecycle};
-use crate::{RecordId, Stamp, Timestamp};
+use crate::{RecordId, Stamp};
 use std::collections::BTreeMap;
 
 /// Stands for the name of a period that no edition and no stored claim has.
@@ -143,10 +144,10 @@ impl SourceClaim<'_> {
 }
 
 /// Gives the stored claims a gap wherever an erased one replaces them. The held claims of `cells`
-/// have the `timestamps`, and `question` has all other effects of the editions.
+/// have the `ranks`, and `question` has all other effects of the editions.
 pub(super) fn leave_gaps(
     cells: &[DecidedCell<'_, '_, '_>],
-    timestamps: &[Option<Timestamp>],
+    ranks: &[StatementRank<'_>],
     question: &mut EditedQuestion<'_, '_>,
 ) {
     let all = || cells.iter().flat_map(|it| it.claims);
@@ -154,7 +155,7 @@ pub(super) fn leave_gaps(
         return;
     }
     let staying = Vec::from_iter(all().filter(|it| it.erased.is_none()));
-    for (cell, joined) in cells.iter().zip(timestamps) {
+    for (cell, rank) in cells.iter().zip(ranks) {
         let is_held = |claim: &SourceClaim<'_>| cell.held().any(|it| it.claim.id == claim.claim.id);
         for newer in cell.claims {
             let Some(shape) = newer.erased else { continue };
@@ -162,7 +163,11 @@ pub(super) fn leave_gaps(
             if is_excluded || !shape.replaces || question.cardinality != Cardinality::One {
                 continue;
             }
-            let timestamp = joined.filter(|_| is_held(newer)).unwrap_or(newer.signed);
+            let timestamp = match is_held(newer) {
+                true if rank.is_beside(newer) => continue,
+                true => rank.timestamp_of(newer),
+                false => newer.signed,
+            };
             for older in &staying {
                 let stored = question.claims.get(older.at);
                 let stored =

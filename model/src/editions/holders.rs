@@ -58,6 +58,8 @@ pub(super) struct CellState<'s> {
     pub stated_by: Option<&'s CompleteEdition>,
     /// The claims that the holder has, as indices into the cell's claims.
     pub held: Vec<usize>,
+    /// The claims that the holder lacks only because an edition has added their values again.
+    pub repeated: Vec<usize>,
     /// Whether an edition pruned the claims that are not held.
     pub is_pruned: bool,
     /// The loose claims up to this time are earlier than the holder.
@@ -85,6 +87,8 @@ pub(super) struct Inheritance {
     pub lacking_since: Option<usize>,
     /// Whether the claims that the editions would keep are missing.
     pub is_missing: bool,
+    /// Whether one of the editions has pruned the claims, even if it is no longer in force.
+    pub was_pruned: bool,
 }
 
 impl Inheritance {
@@ -306,7 +310,7 @@ impl<'s> SourceEditions<'s> {
             }
             before = Some(mark.edition);
         }
-        cell.drop_repeated(&mut state.held);
+        state.repeated = cell.drop_repeated(&mut state.held);
         state
     }
 
@@ -322,9 +326,10 @@ impl<'s> SourceEditions<'s> {
             return Some(keeper);
         }
         let kept = kept.iter().filter_map(|at| cell.claims.get(*at));
-        let signer = (kept.filter(|it| !it.is_added()).map(SourceClaim::edition)).max()?;
+        let stated = kept.clone().filter(|it| !it.is_added());
+        let signer = stated.map(SourceClaim::edition).max();
         let range = EditionRange {
-            after: signer,
+            after: signer.or_else(|| kept.map(SourceClaim::edition).min())?,
             before: Some(keeper.id),
             skipped,
         };
@@ -332,7 +337,7 @@ impl<'s> SourceEditions<'s> {
         let mut stating = listing.filter(|it| it.edition.keeping != KeptCells::Added);
         let listed = stating.find(|it| range.contains(it.id) && self.is_in_force(it));
         let scoped = self.scoped_keeper(cell, range).map(|(it, _)| it);
-        let signed = signer.and_then(|id| self.lineage.find(id));
+        let signed = signer.flatten().and_then(|id| self.lineage.find(id));
         (signed.into_iter().chain(listed).chain(scoped)).max_by_key(|it| it.id)
     }
 
@@ -495,19 +500,32 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         for (mark, own) in signers.chain(loose) {
             let signer = mark.map(|it| it.edition);
             let is_later = |(_, it): &(CellMention, &CompleteEdition)| Some(it.id) > signer;
-            let latest = mentions.next_if(is_later).map(|(mention, _)| mention);
-            let lacking = latest.filter(|it| it.list == CellList::Lacking);
+            let latest = mentions.next_if(is_later);
+            let lacking = latest.filter(|(it, _)| it.list == CellList::Lacking);
             if inheritance.claims.is_empty() {
-                inheritance.lacking_since = lacking.map(|it| it.at);
+                inheritance.lacking_since = lacking.map(|(it, _)| it.at);
             } else if lacking.is_some() {
                 break;
             }
+            let earlier = std::iter::from_fn(|| mentions.next_if(is_later));
+            let prunes = latest
+                .into_iter()
+                .chain(earlier)
+                .filter(|(it, by)| it.prunes(by));
+            let was_pruned = prunes.count() > 0 && mark.is_some();
+            // An edition does not list a pruned cell as replaced, so a claim may be missing unseen.
+            // From format version 5 on, one that keeps the cell can only mean such a claim.
+            let keeper = latest.filter(|(it, _)| it.list == CellList::Kept);
+            if was_pruned && keeper.is_some_and(|(_, it)| it.edition.lists.replaced.is_some()) {
+                inheritance.is_missing = true;
+                break;
+            }
+            inheritance.was_pruned |= was_pruned;
             inheritance.is_missing = mark.is_some() && own.is_empty();
             inheritance.claims.extend(own);
             if mark.is_none_or(|it| it.role == ClaimRole::Replaces) {
                 break;
             }
-            while mentions.next_if(is_later).is_some() {}
         }
         self.drop_repeated(&mut inheritance.claims);
         inheritance
@@ -582,13 +600,14 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         mentions.filter(move |(_, it)| it.edition.covers(subject))
     }
 
-    /// Sorts `held`, and removes each claim whose value a later edition has added again.
-    fn drop_repeated(self, held: &mut Vec<usize>) {
+    /// Sorts `held`, and removes each claim whose value a later edition has added again. Returns
+    /// those.
+    fn drop_repeated(self, held: &mut Vec<usize>) -> Vec<usize> {
         held.sort_unstable();
         held.dedup();
         let edition = |at: &usize| self.claims.get(*at).and_then(SourceClaim::edition);
         if held.first().map(edition) == held.last().map(edition) {
-            return;
+            return Vec::new();
         }
         let value = |claim: &SourceClaim<'a>| {
             let validity = claim.claim.validity;
@@ -614,7 +633,9 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
             added.extend(adding.map(|(_, it)| value(it)));
         }
         distinct.sort_unstable();
-        *held = distinct;
+        let mut repeated = std::mem::replace(held, distinct);
+        repeated.retain(|at| held.binary_search(at).is_err());
+        repeated
     }
 }
 

@@ -433,6 +433,15 @@ fn counting_or_followed(
     selected
 }
 
+impl CellMention {
+    /// Whether the entry is that of a cell which `edition` lacks and prunes.
+    pub(super) fn prunes(self, edition: &CompleteEdition) -> bool {
+        let TableEdition { pruning, lists, .. } = &*edition.edition;
+        self.list == CellList::Lacking
+            && (*pruning != PrunedCells::Listed || lists.ended.contains(&self.key))
+    }
+}
+
 impl CompleteEdition {
     /// Joins the parts of one edition, which are sorted by number; `None` if one is missing. Of two
     /// records with the same number, only the first counts.

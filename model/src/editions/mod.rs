@@ -2,9 +2,9 @@
 //!
 //! Each claim of an import carries the [`EditionMark`] of its edition, and a
 //! [`TableEdition`](crate::record::TableEdition) says which other cells the file has. `lineage`
-//! indexes those records, `holders` finds the edition that decides a cell, and `effects` prepares
-//! the claims for a lens. An importer compares the [`ContentDigest`] of each cell of its file with
-//! a [`TableCell`].
+//! indexes those records, `holders` finds the edition that decides a cell, `ranks` orders the
+//! cells, and `effects` prepares the claims for a lens. An importer compares the [`ContentDigest`]
+//! of each cell of its file with a [`TableCell`].
 //!
 //! Before format version 4, claims carry no mark, and an [`Edition`] confirms the claims that were
 //! their author's latest when it was accepted. This file implements that rule for stored records.
@@ -18,6 +18,9 @@ mod holders;
 mod id;
 mod lineage;
 mod parts;
+#[cfg(test)]
+mod period_tests;
+mod ranks;
 mod recent;
 #[cfg(test)]
 mod replay_tests;
@@ -156,12 +159,7 @@ pub fn overlapping_cells<Cell: Copy + Ord>(
         let from = period.from().map_or(i64::MIN, ValidTime::ms);
         (from, period.to().map_or(i64::MAX, ValidTime::ms), cell)
     });
-    overlapping_spans(spans.collect())
-}
-
-/// Finds the cells that have a span of validity which overlaps one of another cell, directly or
-/// through a third. Each span has its start and its end, in milliseconds, and its cell.
-fn overlapping_spans<Cell: Copy + Ord>(mut spans: Vec<(i64, i64, Cell)>) -> BTreeSet<Cell> {
+    let mut spans = Vec::from_iter(spans);
     spans.sort_unstable();
     let mut overlapping = BTreeSet::new();
     let mut last = None::<(i64, Cell)>;

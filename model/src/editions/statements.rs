@@ -3,10 +3,10 @@
 //! Invariant: a cell has a digest only if signing its latest statement again, with a later date,
 //! would replace no claim and revive none of the author's own.
 
-use super::{ClaimExclusions, ContentDigest, cell_of, overlapping_spans};
+use super::{ClaimExclusions, ContentDigest, cell_of};
 use crate::lens::{Cardinality, ExclusionReason, LensContext, StoredClaim};
 use crate::record::{ArchivedAssertion, ClaimCell};
-use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
+use crate::{AgentId, RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -114,12 +114,8 @@ fn overlapping_cells<'a>(own: &[CellClaim<'a, '_>]) -> BTreeSet<ClaimCell<'a>> {
     if own.first().map(|it| it.cell) == own.last().map(|it| it.cell) {
         return BTreeSet::new();
     }
-    let spans = Vec::from_iter(own.iter().filter(|it| !it.is_gone()).map(|it| {
-        let validity = it.claim.validity;
-        let from = validity.from().map_or(i64::MIN, ValidTime::ms);
-        (from, validity.to().map_or(i64::MAX, ValidTime::ms), it.cell)
-    }));
-    overlapping_spans(spans)
+    let present = own.iter().filter(|it| !it.is_gone());
+    super::overlapping_cells(present.map(|it| (it.claim.validity, it.cell)))
 }
 
 /// Builds the latest statement from one author's claims in a cell, which are sorted newest first.

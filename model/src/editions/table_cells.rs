@@ -9,7 +9,7 @@ use super::holders::CellClaims;
 use super::lineage::CompleteEdition;
 use super::{CellStatement, ContentDigest, EditionId, SourceClaim, SourceEditions, ValueKey};
 use crate::lens::{self, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
-use crate::record::ClaimCell;
+use crate::record::{ClaimCell, EditionDating, KeptCells};
 use crate::{AgentId, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -206,10 +206,7 @@ impl SourceEditions<'_> {
             cell.state.held = claims.latest_loose(loose_until);
             cell.state.adopts_until = loose_until;
         }
-        let adopts_until = cell.state.adopts_until;
-        let later = cell.others().filter(counts);
-        let later =
-            Vec::from_iter(later.filter(|it| !it.is_marked() && !it.is_adopted(adopts_until)));
+        let later = Vec::from_iter(cell.later_loose().filter(counts));
         let held = cell.held();
         let latest = held.clone().max_by_key(|it| it.signed).unwrap_or(first);
         let signed_source =
@@ -219,6 +216,7 @@ impl SourceEditions<'_> {
         };
         let can_be_kept = !inherited.claims.is_empty()
             && inherited.claims == cell.state.held
+            && !inherited.was_pruned
             && later.is_empty()
             && !held.clone().any(|it| exclusions.has_gap(it.claim.id))
             && (held.clone()).all(|it| (counts(&it) || is_overruled(&it)) && is_like_latest(it));
@@ -241,6 +239,12 @@ impl SourceEditions<'_> {
             .map(|it| &it.edition.table);
         let is_of_other_table = |it: &CompleteEdition| Some(&it.edition.table) != table;
         let is_in_table = inherited.has_cell() && inherited.lacking_since.is_none();
+        // A date that an undated edition has lent is no reason to sign the claims again.
+        let is_undated = holder.is_some_and(|it| {
+            it.edition.dating == EditionDating::Undated && it.edition.keeping != KeptCells::Added
+        });
+        let dates = held.clone().map(|it| exclusions.date(it));
+        let date = dates.min().filter(|_| !is_undated);
         let described = TableCell {
             statement: CellStatement {
                 author,
@@ -250,7 +254,7 @@ impl SourceEditions<'_> {
                 digest: can_be_kept.then(|| ContentDigest::of_set(&mut digests)),
                 timestamp: latest.signed,
                 signed_source: signed_source(latest),
-                date: (held.map(|it| exclusions.date(it)).min()).unwrap_or(latest.signed),
+                date: date.unwrap_or(latest.signed),
                 source: latest.claim.source,
             },
             is_in_table,

@@ -157,6 +157,8 @@ pub struct StoredClaim<'a> {
     pub id: RecordId,
     /// When a node accepted the claim.
     pub received_at: Stamp,
+    /// When the edition was accepted that has given the claim another timestamp; otherwise zero.
+    pub restated_at: Stamp,
     /// The subject as the authors signed it. With aliases, the claims on a question have several.
     pub subject: &'a str,
     /// The identities of the claim's authors, in ascending order.
@@ -213,6 +215,7 @@ impl<'a> StoredClaim<'a> {
         let mut claim = Self {
             id,
             received_at,
+            restated_at: Stamp::ZERO,
             subject: assertion.subject.as_str(),
             authors: assertion.authors.as_slice(),
             linked_signers: None,
@@ -301,9 +304,9 @@ impl<'a> StoredClaim<'a> {
         (self.timestamp, self.position, self.added)
     }
 
-    /// The claim's timestamp, capped at five minutes after its acceptance.
+    /// The claim's timestamp, capped at five minutes after its acceptance or its restatement.
     pub fn clamped_timestamp(&self) -> Timestamp {
-        clamped(self.timestamp, self.received_at)
+        clamped(self.timestamp, self.received_at.max(self.restated_at))
     }
 }
 

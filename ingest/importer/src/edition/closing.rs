@@ -74,10 +74,10 @@ impl ComparedFile {
                 None => PrunedCells::Listed,
             };
             // The first edition of a new source replaces nothing, and need not say so.
+            let knows_replaced = self.end != ListingEnd::Refused && terms.were_all_taken;
             let lists_replaced = self.options.lists_replaced
                 && source.extent.is_compared
-                && self.end != ListingEnd::Refused
-                && terms.were_all_taken;
+                && (knows_replaced || self.options.add);
             let keeping = match keeps_scope {
                 true => KeptCells::Scope,
                 false if self.options.add && lists_replaced => KeptCells::Added,

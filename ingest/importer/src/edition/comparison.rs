@@ -597,9 +597,9 @@ impl ComparedFile {
         if self.options.prune.is_some() {
             source.dropped.push(cell.key());
             // A copy may lack the edition that this one follows, and have an earlier one instead.
-            source
-                .lacking
-                .extend((is_in_extent && known.cell.outside_table).then(|| cell.key()));
+            if known.cell.outside_table && (is_in_extent || !known.cell.other_table) {
+                source.lacking.push(cell.key());
+            }
             if !self.takes_editions && !self.options.dry_run {
                 let mut entry = FileEntry::of(agent, cell);
                 entry.facts.is_dropped = true;

@@ -131,6 +131,7 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
         position: None,
         added: None,
         subject: "",
+        restated_at: Stamp::ZERO,
         linked_signers: None,
         is_of_a_set: false,
         marks: crate::record::ClaimMarks::default(),

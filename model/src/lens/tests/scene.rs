@@ -147,6 +147,7 @@ impl OwnedClaim {
             }),
             position: self.position,
             added: None,
+            restated_at: Stamp::ZERO,
             linked_signers: None,
             is_of_a_set: self.is_of_a_set,
             marks: crate::record::ClaimMarks::default(),
