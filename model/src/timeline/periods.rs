@@ -92,7 +92,7 @@ impl QuestionTimeline<'_> {
         let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
         // A time without any claim has no row in a table, where an undated row would cover it.
         let has_ended = !claims.is_empty()
-            && self.claims.iter().any(|it| it.end.is_some())
+            && self.claims.iter().any(|it| it.is_end())
             && self.all_time_from(None).any(|it| it.claims.is_empty());
         (occurs && !has_ended).then_some(claims)
     }
