@@ -89,8 +89,9 @@ impl<'s> SourceEditions<'s> {
     }
 
     fn apply_to(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
-        let mut cells = self.decide(own);
-        let ranks = rank(&mut cells);
+        self.cardinality = question.cardinality;
+        let cells = self.decide(own);
+        let ranks = rank(&cells);
         for (cell, rank) in cells.iter().zip(&ranks) {
             let is_joined = self.hold(cell, rank, question);
             self.drop_others(cell, rank, question);
@@ -148,7 +149,7 @@ impl<'s> SourceEditions<'s> {
     }
 
     /// Dates the claims that a cell's holder has, and gives them their `rank`. Returns whether that
-    /// changed what a lens sees of one.
+    /// changed a timestamp.
     fn hold(
         &self,
         cell: &DecidedCell<'_, '_, '_>,
@@ -160,7 +161,7 @@ impl<'s> SourceEditions<'s> {
         };
         for own in cell.added_later() {
             if let Some(claim) = question.claims.get_mut(own.at) {
-                rank.apply(own, claim);
+                rank.apply(cell, own, claim);
             }
         }
         let mut is_joined = false;
@@ -168,17 +169,16 @@ impl<'s> SourceEditions<'s> {
             let Some(claim) = question.claims.get_mut(own.at) else {
                 continue;
             };
-            rank.apply(own, claim);
-            is_joined |= claim.timestamp != own.signed || rank.adds_beside;
-            let stated_by = rank.edition.filter(|_| !rank.is_beside(own));
-            let holder = stated_by.unwrap_or(latest);
+            rank.apply(cell, own, claim);
+            is_joined |= claim.timestamp != own.signed;
+            let confirming = rank.confirming(own);
+            let holder = confirming.unwrap_or(latest);
             if own.edition() == Some(holder.id) && claim.timestamp == own.signed {
                 continue;
             }
-            let is_dated = !rank.is_earlier_row(own) && (stated_by.is_some() || own.is_added());
-            let date = holder.complete.and_then(|it| match it.edition.dating {
-                EditionDating::Dated(date) if is_dated => Some(clamped(date, it.completed_at)),
-                EditionDating::Dated(_) | EditionDating::Undated | EditionDating::PerClaim => None,
+            let date = confirming.and_then(|it| match it.complete?.edition.dating {
+                EditionDating::Dated(date) => Some(clamped(date, it.complete?.completed_at)),
+                EditionDating::Undated | EditionDating::PerClaim => None,
             });
             let Some(edition) = self.lineage.import(holder.id) else {
                 continue;
@@ -216,8 +216,7 @@ impl<'s> SourceEditions<'s> {
         let period = |it: &SourceClaim<'_>| (it.claim.validity.from(), it.claim.validity.to());
         let mut outdating = BTreeMap::new();
         let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
-        let stated = cell.held().filter(|it| !rank.is_beside(it));
-        for held in stated.filter(|it| replaces && it.claim.is_active()) {
+        for held in cell.held().filter(|it| replaces && it.claim.is_active()) {
             let time = clamped(rank.timestamp_of(held), held.claim.received_at);
             let earliest = outdating.entry(period(held)).or_insert(time);
             *earliest = time.min(*earliest);
@@ -299,7 +298,7 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
     }
 
     /// The claims that the holder does not have only because their values were added again.
-    pub(super) fn repeated(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+    pub(super) fn repeated(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> + Clone {
         (self.state.repeated.iter()).filter_map(|at| self.claims.get(*at))
     }
 
@@ -307,13 +306,20 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         self.claims.first().map_or(NO_TEXT, |it| it.cell.period)
     }
 
-    fn holder_id(&self) -> Option<EditionId> {
+    pub(super) fn holder_id(&self) -> Option<EditionId> {
         self.state.holder.map(|it| it.id)
     }
 
     /// Whether the cell has values that an import has added.
     pub(super) fn has_additions(&self) -> bool {
         self.held().any(SourceClaim::is_added)
+    }
+
+    /// Whether an earlier edition holds this cell than the `other`, which is for the same period.
+    pub(super) fn precedes(&self, other: &Self) -> bool {
+        self.holder_id().is_some()
+            && self.holder_id() < other.holder_id()
+            && self.period() == other.period()
     }
 
     /// When the first of the holder's own claims was accepted.

@@ -164,14 +164,16 @@ pub(super) fn leave_gaps(
                 continue;
             }
             let timestamp = match is_held(newer) {
-                true if rank.is_beside(newer) => continue,
                 true => rank.timestamp_of(newer),
                 false => newer.signed,
             };
             for older in &staying {
                 let stored = question.claims.get(older.at);
-                let stored =
-                    stored.filter(|it| it.is_active() && it.clamped_timestamp() < timestamp);
+                let stored = stored.filter(|it| {
+                    it.is_active()
+                        && it.timestamp != timestamp
+                        && it.clamped_timestamp() < timestamp
+                });
                 // The earlier rows of a series count again, since its file states them too.
                 if let Some(period) = stored.and_then(|it| it.validity.overlap(shape.validity))
                     && older.cell.subject == newer.cell.subject

@@ -15,7 +15,7 @@
 use super::lineage::{CellList, CellMention, CompleteEdition, ScopeEffect};
 use super::{ClaimRole, EditionId, EditionLineage, EditionMark, cell_of};
 use crate::erasure::{ClaimPlace, ClaimShape, SourceNotes};
-use crate::lens::{StoredClaim, clamped};
+use crate::lens::{Cardinality, StoredClaim, clamped};
 use crate::record::{ArchivedAssertion, CellKey, ClaimCell, KeptCells, PrunedCells};
 use crate::{RecordId, Timestamp};
 use std::collections::BTreeSet;
@@ -47,6 +47,8 @@ pub struct SourceEditions<'s> {
     /// The cells of the question in which [barred](EditionLineage::barred) editions have claims
     /// that replace earlier ones.
     pub barred_cells: Vec<(CellKey, EditionId)>,
+    /// The cardinality of the question's predicate.
+    pub cardinality: Cardinality,
 }
 
 /// The state of one cell after all editions in force.
@@ -66,6 +68,8 @@ pub(super) struct CellState<'s> {
     pub adopts_until: Option<Timestamp>,
     /// The complete editions on which this state rests.
     pub rests_on: Vec<&'s CompleteEdition>,
+    /// The cardinality of the cell's predicate.
+    pub cardinality: Cardinality,
 }
 
 /// The edition that has a cell.
@@ -241,7 +245,10 @@ impl<'s> SourceEditions<'s> {
 
     /// Replays the editions in force on one cell, from the latest back.
     pub(super) fn state_of(&mut self, cell: CellClaims<'_, 's, '_>) -> CellState<'s> {
-        let mut state = CellState::default();
+        let mut state = CellState {
+            cardinality: self.cardinality,
+            ..CellState::default()
+        };
         let mut signers = cell.signers();
         // A signer that has been found, and has not had its turn.
         let mut waiting = None;
@@ -289,6 +296,9 @@ impl<'s> SourceEditions<'s> {
                 // An addition joins the latest loose statement, and leaves the others alone.
                 let adopts_until = state.adopts_until.take();
                 state.held.extend(cell.latest_loose(adopts_until));
+                if state.adder().is_some() {
+                    state.held.extend(cell.loose_since_undated(adopts_until));
+                }
                 break;
             };
             let complete = self.lineage.find(mark.edition);
@@ -426,6 +436,12 @@ impl<'s> SourceEditions<'s> {
 }
 
 impl<'s> CellState<'s> {
+    /// The holder, if its record says that it only adds. Those of format version 4 cannot.
+    pub(super) fn adder(&self) -> Option<CellHolder<'s>> {
+        let adds = |it: &CompleteEdition| it.edition.keeping == KeptCells::Added;
+        self.holder.filter(|it| it.complete.is_some_and(adds))
+    }
+
     fn hold(
         &mut self,
         id: EditionId,
@@ -448,8 +464,14 @@ impl<'s> CellState<'s> {
         let loose = cell.claims.iter().take_while(|it| it.mark.is_none());
         let between =
             (loose.enumerate()).filter(|(_, it)| it.is_adopted(until) && !it.is_adopted(after));
-        let latest = latest_statement(between.clone().map(|(_, it)| it));
         let stated = claims.iter().filter_map(|at| cell.claims.get(*at));
+        let covers_all = |it: &SourceClaim<'_>| {
+            let mut periods = stated.clone().map(|it| it.claim.validity);
+            self.adder().is_none() || periods.all(|period| it.claim.validity.covers(period))
+        };
+        let replacing = (between.clone().map(|(_, it)| it))
+            .filter(|it| it.claim.replaces_other_values(self.cardinality) && covers_all(it));
+        let latest = latest_statement(replacing);
         let stated = stated.map(|it| it.signed).max();
         let replaces = latest > stated;
         let is_held = |it: &SourceClaim<'_>| match replaces {
@@ -564,6 +586,16 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         statement.map(|(at, _)| at).collect()
     }
 
+    /// The latest adopted loose statement without a period, and all adopted loose claims since.
+    fn loose_since_undated(self, adopts_until: Option<Timestamp>) -> impl Iterator<Item = usize> {
+        let loose = self.claims.iter().take_while(|it| it.mark.is_none());
+        let adopted = (loose.enumerate()).filter(move |(_, it)| it.is_adopted(adopts_until));
+        let undated = adopted.clone().map(|(_, it)| it);
+        let latest = latest_statement(undated.filter(|it| !it.claim.validity.is_bounded()));
+        let since = adopted.filter(move |(_, it)| latest.is_some_and(|time| it.signed >= time));
+        since.map(|(at, _)| at)
+    }
+
     /// Yields each edition that signed claims in the cell with their indices, the latest first. The
     /// range is empty if the claims are missing.
     fn signers(self) -> impl Iterator<Item = (EditionMark, std::ops::Range<usize>)> {
@@ -639,11 +671,11 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
     }
 }
 
-/// The timestamp of the latest claim that is no addition.
+/// The timestamp of the latest claim that states a value, and is no addition.
 fn latest_statement<'c, 'a: 'c>(
     claims: impl Iterator<Item = &'c SourceClaim<'a>>,
 ) -> Option<Timestamp> {
-    let stated = claims.filter(|it| !it.claim.marks.is_addition());
+    let stated = claims.filter(|it| it.claim.is_active() && !it.claim.marks.is_addition());
     stated.map(|it| it.signed).max()
 }
 

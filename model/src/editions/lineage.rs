@@ -67,6 +67,9 @@ pub(super) struct CompleteEdition {
     pub completed_at: Stamp,
     /// The latest `adopts_until` of this edition and of those that it follows.
     pub adopts_until: Option<Timestamp>,
+    /// Whether this edition, or one that it follows, is of format version 5. The claims that it
+    /// keeps then rank as if it had signed them. Earlier editions give the answers that they gave.
+    pub restates: bool,
     /// The positions of this edition and of all that follow it, in a depth-first order.
     pub family: Range<usize>,
 }
@@ -303,6 +306,8 @@ impl EditionLineage {
         let mut free_of_roots = 0;
         for (at, (parent, size)) in parents.into_iter().zip(sizes).enumerate() {
             let adopted = parent.and_then(|it| self.editions.get(it)?.adopts_until);
+            let restates =
+                parent.is_some_and(|it| self.editions.get(it).is_some_and(|it| it.restates));
             let next = parent.and_then(|it| free.get_mut(it));
             let next = next.unwrap_or(&mut free_of_roots);
             let start = *next;
@@ -311,6 +316,7 @@ impl EditionLineage {
             if let Some(edition) = self.editions.get_mut(at) {
                 edition.family = start..start + size;
                 edition.adopts_until = edition.adopts_until.max(adopted);
+                edition.restates |= restates;
             }
         }
     }
@@ -461,6 +467,7 @@ impl CompleteEdition {
         (edition.part == 1).then(|| Self {
             id: edition.id(),
             adopts_until: edition.adopts_until,
+            restates: edition.lists.replaced.is_some(),
             edition,
             counts,
             completed_at,

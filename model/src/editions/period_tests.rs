@@ -68,6 +68,7 @@ impl Database {
         let mut editions = SourceEditions {
             lineage: &EditionLineage::new(std::iter::empty(), parts.collect(), self.notes.clone()),
             barred_cells: Vec::new(),
+            cardinality: Cardinality::default(),
             withdrawal: &mut |import, _| self.undone.get(&import).copied(),
         };
         let bytes = archives(&self.claims);
@@ -178,10 +179,9 @@ fn replayed<'f>(files: impl Iterator<Item = &'f File>) -> Answers {
                 .iter()
                 .filter(|((from, to), _)| (*from..*to).contains(&number));
             let values = BTreeSet::from_iter(rows.map(|(_, value)| value.to_string()));
-            if !file.adds && !values.is_empty() {
-                answer.clear();
+            if !values.is_empty() {
+                *answer = values;
             }
-            answer.extend(values);
         }
     }
     answers
@@ -191,14 +191,13 @@ fn file() -> impl Strategy<Value = File> {
     let period = prop::sample::select(vec![(0, 3), (1, 4), (1, 2), (2, 3)]);
     let value = prop_oneof![3 => Just(0), 2 => 1..4_u8];
     let rows = prop::collection::btree_map(period, value, 1..4);
-    let flags = [0.3, 0.2].map(prop::bool::weighted);
-    (rows, flags).prop_map(|(rows, [is_dated, adds])| File {
+    (rows, prop::bool::weighted(0.3)).prop_map(|(rows, is_dated)| File {
         // Values differ between periods, so that an answer shows where each comes from.
         rows: (rows.into_iter())
             .map(|((from, to), value)| ((from, to), (from * 40 + to * 10) as u8 + value))
             .collect(),
         is_dated,
-        adds,
+        adds: false,
     })
 }
 
@@ -230,10 +229,33 @@ proptest! {
     }
 
     #[test]
+    fn an_addition_revives_no_value_and_hides_none_of_its_own_cell(
+        files in prop::collection::vec(file(), 1..5),
+        added in file(),
+    ) {
+        let mut database = Database::default();
+        for file in &files {
+            database.import(file);
+        }
+        let before = database.read().answers;
+        let rows = added.rows.iter().take(1).map(|(period, _)| (*period, u8::MAX));
+        let added = File { rows: rows.collect(), adds: true, ..added };
+        database.import(&added);
+        let rows = files.iter().flat_map(|it| &it.rows);
+        let own = rows.filter(|(period, _)| added.rows.contains_key(period));
+        let own = BTreeSet::from_iter(own.map(|(_, value)| value.to_string()));
+        for (before, mut after) in before.iter().zip(database.read().answers) {
+            after.remove(&u8::MAX.to_string());
+            prop_assert!(after.is_subset(before));
+            prop_assert_eq!(&after & &own, before & &own);
+        }
+    }
+
+    #[test]
     fn a_repeated_file_signs_nothing(files in prop::collection::vec(file(), 1..5)) {
         let mut database = Database::default();
         for file in files {
-            let file = File { is_dated: false, adds: false, ..file };
+            let file = File { is_dated: false, ..file };
             database.import(&file);
             prop_assert_eq!(database.import(&file), 0);
         }

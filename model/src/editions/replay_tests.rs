@@ -124,6 +124,7 @@ impl Database {
         read(&mut SourceEditions {
             lineage: &EditionLineage::new(std::iter::empty(), parts, Default::default()),
             barred_cells: Vec::new(),
+            cardinality: Cardinality::default(),
             withdrawal: &mut |import, _| self.undone.get(&import).copied(),
         })
     }

@@ -9,7 +9,7 @@ use super::holders::CellClaims;
 use super::lineage::CompleteEdition;
 use super::{CellStatement, ContentDigest, EditionId, SourceClaim, SourceEditions, ValueKey};
 use crate::lens::{self, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
-use crate::record::{ClaimCell, EditionDating, KeptCells};
+use crate::record::{ClaimCell, EditionDating};
 use crate::{AgentId, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,6 +129,7 @@ impl SourceEditions<'_> {
         head: Option<EditionId>,
         exclusions: &ClaimExclusions<'_>,
     ) -> Vec<TableCell<'a>> {
+        self.cardinality = exclusions.context.cardinality;
         let cells = self.decide(own).into_iter();
         let cells = cells.filter_map(|cell| self.table_cell(cell, head, exclusions));
         let mut described = Vec::from_iter(cells);
@@ -241,7 +242,9 @@ impl SourceEditions<'_> {
         let is_in_table = inherited.has_cell() && inherited.lacking_since.is_none();
         // A date that an undated edition has lent is no reason to sign the claims again.
         let is_undated = holder.is_some_and(|it| {
-            it.edition.dating == EditionDating::Undated && it.edition.keeping != KeptCells::Added
+            it.restates
+                && it.edition.dating == EditionDating::Undated
+                && cell.state.adder().is_none()
         });
         let dates = held.clone().map(|it| exclusions.date(it));
         let date = dates.min().filter(|_| !is_undated);

@@ -223,11 +223,12 @@ impl ComparedSource {
         self.confirms || prunes || !self.emptied.is_empty()
     }
 
-    /// Whether a kept cell may win its question back: from another table, or from a claim without a
-    /// period.
+    /// Whether a kept cell may win its question back: from another table, or from a claim for
+    /// another period.
     fn may_restore(&self) -> bool {
         let has_periods = self.extent.periods.iter().any(|it| !it.is_empty());
-        !self.returning.is_empty() || (has_periods && !self.unchanged.is_empty())
+        let may_overlap = has_periods || self.loose_until.is_some();
+        !self.returning.is_empty() || (may_overlap && !self.unchanged.is_empty())
     }
 
     fn into_lists(self, shape: EditionShape, terms: ClosingTerms) -> EditionLists {

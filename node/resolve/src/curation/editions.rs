@@ -13,7 +13,7 @@ use model::editions::{
     EditionMark, KnownEdition, SourceClaim, SourceEditions, cell_of,
 };
 use model::erasure::ErasureNotes;
-use model::lens::{AuthorStanding, ExclusionReason, LensFeature, StoredClaim};
+use model::lens::{AuthorStanding, Cardinality, ExclusionReason, LensFeature, StoredClaim};
 use model::record::{ArchivedAssertion, CellKey, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,6 +156,7 @@ impl EditionLookup {
             lineage: &editions.lineage,
             withdrawal: &mut withdrawal,
             barred_cells: Vec::new(),
+            cardinality: Cardinality::default(),
         });
         failure.map_or(Ok(result), Err)
     }
