@@ -285,11 +285,11 @@ fn a_file_takes_its_periods_back_without_signing_its_unchanged_rows() {
 }
 
 #[test]
-fn an_addition_hides_no_value_and_revives_none() {
+fn an_addition_revives_no_corrected_value() {
     let node = NodeFolder::start();
     import_periods(&node, &["2019-2021,wide", "2020,narrow"]);
     import(&node, "ada,added", "--period 2019-2021 --add");
-    assert_eq!(table_with(&node, IN_2020), "ada,2020,added; narrow");
+    assert_eq!(table_with(&node, IN_2020), "ada,2020,narrow");
     assert_eq!(
         table_with(&node, "--valid-at 2021-06-01"),
         "ada,2019-2021,added; wide"
@@ -304,13 +304,86 @@ fn an_addition_hides_no_value_and_revives_none() {
 }
 
 #[test]
-fn an_undated_value_has_no_row_for_the_time_after_its_successor_has_ended() {
+fn an_addition_leaves_the_values_of_a_list_to_which_a_claim_by_hand_belongs() {
     let node = NodeFolder::start();
     node.add_curator();
-    node.run("assert p://ada phone old");
-    node.run("assert p://ada phone new --valid-from 2020-01-01");
-    node.run("record value end p://ada phone new --period 2021");
-    assert_eq!(table(&node), "ada,before 2020-01-01,old ada,2020,new");
+    node.run("predicate set phone --many");
+    import(&node, "ada,first", "");
+    node.run("assert p://ada phone second --key Shop");
+    import(&node, "ada,third", "--add");
+    assert_eq!(table(&node), "ada,first; second; third");
+}
+
+#[test]
+fn an_addition_keeps_a_value_that_was_corrected_by_hand_for_a_part_of_the_time() {
+    for is_imported in [true, false] {
+        let node = NodeFolder::start();
+        import(&node, if is_imported { "ada,kept" } else { "bob,b" }, "");
+        if !is_imported {
+            node.run("assert p://ada phone kept --key Shop");
+        }
+        node.run("assert p://ada phone new --key Shop --valid-from 2020-01-01");
+        import(&node, "ada,added", "--add");
+        let before = table_with(&node, "--valid-at 2019-06-01");
+        assert!(before.contains("added; kept"), "{before}");
+        assert!(table_with(&node, IN_2020).contains("01,new"));
+    }
+}
+
+#[test]
+fn a_row_that_has_taken_its_period_back_keeps_its_date_in_later_editions() {
+    let node = NodeFolder::start();
+    let date = || {
+        let reply = node.json(&format!("query p://ada phone {IN_2020}"));
+        reply["result"]["answers"][0]["winner"]["timestamp"].as_u64()
+    };
+    import_periods(&node, &["2019-2021,wide", "2020,narrow", "2019-2021,wide"]);
+    let first = date().unwrap();
+    node.write(
+        "staff.csv",
+        "id,year,phone\nada,2019-2021,wide\nbob,2020,b\n",
+    );
+    node.run(&format!("{IMPORT} --period {{year}}"));
+    assert_eq!(date(), Some(first));
+}
+
+#[test]
+fn a_repeated_list_of_which_one_value_is_erased_signs_nothing() {
+    let node = NodeFolder::start();
+    import(&node, "ada,kept ada,secret", "");
+    erase_value(&node, "secret");
+    let said = import(&node, "ada,kept ada,secret", "");
+    assert!(said.contains("0 created, 1 existing"), "{said}");
+    assert_eq!(table(&node), "ada,kept");
+}
+
+#[test]
+fn an_addition_leaves_an_ended_value_ended_and_the_others_in_force() {
+    let node = NodeFolder::start();
+    import(&node, "ada,kept ada,ended", "");
+    node.run("record value end p://ada phone ended --period 2020 --key Shop");
+    import(&node, "ada,added", "--add --date 2021-01-01");
+    assert!(!table_with(&node, "--valid-at now").contains("ended"));
+    import(&node, "ada,added", "--add");
+    let today = table_with(&node, "--valid-at now");
+    assert!(today.ends_with("added; kept"), "{today}");
+    assert!(table_with(&node, "--valid-at 2019-06-01").contains("ended"));
+    import(&node, "ada,ended", "--add");
+    assert!(table_with(&node, "--valid-at now").contains("ended"));
+}
+
+#[test]
+fn an_undated_value_has_no_row_for_the_time_after_its_successor_has_ended() {
+    for (end, later) in [("2021", " ada,2020,new"), ("2020", "")] {
+        let node = NodeFolder::start();
+        node.add_curator();
+        node.run("assert p://ada phone old");
+        node.run("assert p://ada phone new --valid-from 2020-01-01");
+        node.run(&format!(
+            "record value end p://ada phone new --period {end}"
+        ));
+        assert_eq!(table(&node), format!("ada,before 2020-01-01,old{later}"));
+    }
 }
 
 #[test]
@@ -359,13 +432,13 @@ fn an_erased_claim_ends_its_predecessor_after_the_undo_of_an_erased_import() {
 }
 
 #[test]
-fn an_addition_to_an_erased_value_hides_no_value_of_another_period() {
+fn undoing_an_addition_brings_back_what_an_erased_value_had_hidden_only_beside_it() {
     let node = NodeFolder::start();
     import(&node, "ada,first", "--period 2020");
     import(&node, "ada,wide", "--period 2019-2021");
     import(&node, "ada,added", "--period 2020 --add");
     erase_value(&node, "first");
-    assert_eq!(table_with(&node, IN_2020), "ada,2020,added; wide");
+    assert_eq!(phones_by_year(&node), "wide added wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "wide wide wide");
 }

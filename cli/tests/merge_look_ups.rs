@@ -36,6 +36,42 @@ fn a_decided_id_moves_the_look_up_under_any_name_of_its_row_and_column() {
 }
 
 #[test]
+fn a_new_row_gets_no_copy_of_an_erased_value() {
+    let orders = "order_no,customer_id,total\n501,1,250\n503,3,12\n505,2,7\n";
+    let customers = "id,company,city\n1,Acme,Secret\n2,Bor,Oslo\n3,Cob,Perth\n";
+    for erases_row in [false, true] {
+        let files = [("orders.csv", orders), ("crm.csv", customers)];
+        let node = merged(&files, "--on customer_id,id");
+        let answer = node.json("query merged://1 city");
+        let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        let target = if erases_row {
+            "--subject merged://1"
+        } else {
+            claim.unwrap()
+        };
+        node.run(&format!("record erase {target} --yes"));
+        node.write("orders.csv", &format!("{orders}507,1,33\n508,2,9\n"));
+        assert!(node.run("merge").contains("--allow-erased"));
+        assert!(!node.prints("record export").contains("Secret"));
+        assert_eq!(row(&node, "1~2").contains("Acme"), !erases_row);
+        assert!(row(&node, "2~2").contains("Oslo"));
+    }
+}
+
+#[test]
+fn a_merge_refuses_an_erased_file_before_it_changes_the_table() {
+    let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
+    node.run("record erase --import customers-1 --yes");
+    node.write("orders.csv", &ORDERS.replace("40", "41"));
+    assert!(node.warns("merge").contains("--allow-erased=import"));
+    assert!(node.prints("show table").contains(",40"));
+    let plan = read(&node, "merged.toml");
+    node.write("merged.toml", plan.rsplit_once("[[file]]").unwrap().0);
+    node.run("merge");
+    assert!(node.prints("show table").contains(",41"));
+}
+
+#[test]
 fn a_decision_for_a_period_changes_no_other_row() {
     let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
     node.run("decide merged://customers/C1 city Bergen --period 2019 --reason moved");

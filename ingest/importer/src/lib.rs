@@ -9,6 +9,7 @@ pub mod cell_summary;
 mod changed_answers;
 pub mod claim;
 mod compat;
+mod copies;
 mod counts;
 mod download;
 mod edition;
@@ -45,7 +46,7 @@ use compat::journals::ImportJournal;
 pub use compat::journals::journals;
 use counts::{SharedQuestions, SourceCounts};
 use edition::{DroppedSummary, EditionOptions, FileEdition};
-pub use edition::{ErasedScope, PruneScope};
+pub use edition::{ErasedScope, PruneScope, erased_import};
 pub use first_rows::FirstRows;
 use host::stop::StopRequest;
 pub use identity::IdentityChoice;
@@ -368,6 +369,7 @@ impl ImportCommand {
         let mut run = ImportRun {
             file: None,
             is_merged: !is_alone,
+            copies: copies::RowCopies::of(self.merge.as_ref()),
             signer,
             progress: &progress,
             sender: &sender,

@@ -1,6 +1,7 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::ImportOutput;
+use super::copies::RowCopies;
 use super::edition::{
     ClosingTerms, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, HeldFate, ListingEnd,
     PruneScope,
@@ -18,6 +19,7 @@ use common::failure::CommandFailure;
 use common::text::{grouped, harmless};
 use model::editions::ClaimRole;
 use model::{InputRefusal, RefusalCode};
+use std::io;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
@@ -36,6 +38,8 @@ pub(super) struct ImportRun<'a> {
     pub(super) file: Option<String>,
     /// Whether the import is part of a merge.
     pub(super) is_merged: bool,
+    /// The rows that a merge stores under several subjects.
+    pub(super) copies: RowCopies<'a>,
     pub(super) signer: LineSigner,
     pub(super) progress: &'a ImportProgress,
     pub(super) sender: &'a BatchSender<'a>,
@@ -233,7 +237,9 @@ impl ImportRun<'_> {
         };
         let is_repeated = compared.repeats_editions(&self.signer.shares);
         let held = &mut compared.held;
-        let count = held.count(HeldFate::Changed) + held.count(HeldFate::Extending);
+        self.copies
+            .leave_out_erased(held, &self.signer, self.sender)?;
+        let count = held.count_changed();
         if count > 0 && !(is_repeated && self.leaves_out_all(held)?) {
             self.progress.sink.begin_count(Some(count));
             self.file = None; // held claims may come from any file
@@ -314,17 +320,18 @@ impl ImportRun<'_> {
         Ok(())
     }
 
-    /// Asks the node whether it leaves out all changed claims as erased, and counts them if so. A
+    /// Asks the node whether it leaves out all new values as erased, and counts them if so. A
     /// repeated file then needs no entry in the history.
     fn leaves_out_all(&self, held: &mut HeldClaims) -> Result<bool, CommandFailure> {
         let trial = Mutex::new(ImportReport::default());
-        let sender = BatchSender {
-            dry_run: true,
-            report: &trial,
-            journal: None,
-            ..*self.sender
+        let sender = self.sender.trying(&trial);
+        let accompanying = held.count(HeldFate::Accompanying);
+        let claims = held.read_changed().map_err(no_temporary_file)?;
+        let is_new = |it: &io::Result<HeldClaim>| {
+            !it.as_ref()
+                .is_ok_and(|it| it.fate == HeldFate::Accompanying)
         };
-        let mut claims = held.read_changed().map_err(no_temporary_file)?.peekable();
+        let mut claims = claims.filter(is_new).peekable();
         let (mut batch, mut batch_bytes, mut count) = (Vec::new(), 0, 0);
         while let Some(claim) = claims.next() {
             let HeldClaim {
@@ -345,7 +352,9 @@ impl ImportRun<'_> {
                 }
             }
         }
-        lock(self.sender.report).take_left_out(&mut lock(&trial));
+        let mut report = lock(self.sender.report);
+        report.take_left_out(&mut lock(&trial));
+        report.summary.existing += accompanying;
         Ok(true)
     }
 
@@ -365,6 +374,7 @@ impl ImportRun<'_> {
                 read,
                 fate,
                 bytes,
+                ..
             } = claim.map_err(no_temporary_file)?;
             let role = match fate == HeldFate::Extending {
                 true => ClaimRole::Extends,
@@ -511,7 +521,7 @@ impl ImportRun<'_> {
     }
 }
 
-fn unreadable(error: std::io::Error) -> CommandFailure {
+fn unreadable(error: io::Error) -> CommandFailure {
     CommandFailure::of("cannot read the input", &error)
 }
 

@@ -209,6 +209,16 @@ enum LineOutcome {
 }
 
 impl BatchSender<'_> {
+    /// A sender that stores nothing, and counts in `report` what the node would do.
+    pub(super) fn trying<'t>(&'t self, report: &'t Mutex<ImportReport>) -> BatchSender<'t> {
+        BatchSender {
+            dry_run: true,
+            report,
+            journal: None,
+            ..*self
+        }
+    }
+
     /// Signs and sends `batch`; returns when every line has an outcome, or early when asked to
     /// stop.
     ///

@@ -75,7 +75,7 @@ pub(super) struct LineSigner {
 }
 
 /// The claim of a line, before it is dated and marked.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ReadClaim {
     /// The claim. Its timestamp is the date from the input, or else `UNDATED`.
     pub assertion: Assertion,

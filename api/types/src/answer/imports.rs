@@ -39,6 +39,12 @@ pub struct ErasedFiles {
 }
 
 impl ErasedFiles {
+    /// Whether the table `name` is among `tables`, under that name or its hash.
+    pub fn has_table(&self, name: &str) -> bool {
+        let hash = model::record::TableEdition::table_hash;
+        self.tables.iter().any(|it| hash(it) == hash(name))
+    }
+
     fn is_empty(&self) -> bool {
         self.tables.is_empty() && self.contents.is_empty()
     }

@@ -51,7 +51,7 @@ impl CellVerdict {
     }
 
     pub(super) fn signs_any(&self) -> bool {
-        (self.fates.iter()).any(|it| matches!(it, HeldFate::Changed | HeldFate::Extending))
+        self.fates.iter().any(|it| it.is_sent())
     }
 }
 
@@ -84,6 +84,18 @@ impl KnownCell<'_> {
             }
             Keeping::Adding { is_repeated: true } if self.has_values(&others) => {
                 verdict.fates.fill(HeldFate::Existing);
+            }
+            Keeping::AtNewDate | Keeping::AsSigned(_)
+                if !verdict.is_kept
+                    && self.stored.digest.is_some()
+                    && !self.has_values(&others) =>
+            {
+                let stored = BTreeSet::from_iter(self.values());
+                for (fate, claim) in verdict.fates.iter_mut().zip(claims) {
+                    if stored.contains(&ValueKey(claim.facts.value_key)) {
+                        *fate = HeldFate::Accompanying;
+                    }
+                }
             }
             Keeping::WithoutEdition
             | Keeping::AtNewDate

@@ -18,12 +18,18 @@ pub(crate) enum HeldFate {
     Confirmable,
     /// The claim is new or changed, and must be sent.
     Changed,
+    /// The node has the value, which must be sent again with the changed values of its cell.
+    Accompanying,
     /// The claim is new in a series of dated claims whose others the node has, and must be sent.
     Extending,
+    /// The claim copies one that an operator has erased, and must not be sent.
+    Erased,
 }
 
 /// A claim that was buffered until the comparison with the node.
 pub(crate) struct HeldClaim {
+    /// The claim's index among the buffered ones.
+    pub number: usize,
     /// The claim's line number in the input.
     pub line: u64,
     pub read: ReadClaim,
@@ -37,6 +43,12 @@ pub(crate) struct HeldClaim {
 pub(crate) struct HeldClaims {
     file: BufWriter<SpooledTempFile>,
     fates: Vec<HeldFate>,
+}
+
+impl HeldFate {
+    pub(super) fn is_sent(self) -> bool {
+        matches!(self, Self::Changed | Self::Accompanying | Self::Extending)
+    }
 }
 
 impl From<ClaimFate> for HeldFate {
@@ -78,7 +90,7 @@ impl HeldClaims {
         parts.iter().try_for_each(|part| self.file.write_all(part))
     }
 
-    pub(super) fn set_fate(&mut self, number: usize, fate: HeldFate) {
+    pub(crate) fn set_fate(&mut self, number: usize, fate: HeldFate) {
         if let Some(held) = self.fates.get_mut(number) {
             *held = fate;
         }
@@ -89,6 +101,11 @@ impl HeldClaims {
         self.fates.iter().filter(|it| **it == fate).count() as u64
     }
 
+    /// Counts the buffered claims that must be sent.
+    pub(crate) fn count_changed(&self) -> u64 {
+        self.fates.iter().filter(|it| it.is_sent()).count() as u64
+    }
+
     /// Reads back the buffered claims that must be sent.
     pub(crate) fn read_changed(
         &mut self,
@@ -97,12 +114,16 @@ impl HeldClaims {
         self.file.rewind()?;
         let mut file = BufReader::with_capacity(BUFFER_BYTES, self.file.get_mut());
         let mut entry = Vec::new();
-        Ok(self.fates.iter().filter_map(move |held| {
-            let read = read_entry(&mut file, &mut entry);
-            let damaged = || io::Error::from(io::ErrorKind::InvalidData);
-            (matches!(held, HeldFate::Changed | HeldFate::Extending) || read.is_err())
-                .then(|| read.and_then(|()| parse(&entry, *held).ok_or_else(damaged)))
-        }))
+        Ok(self
+            .fates
+            .iter()
+            .enumerate()
+            .filter_map(move |(number, held)| {
+                let read = read_entry(&mut file, &mut entry);
+                let damaged = || io::Error::from(io::ErrorKind::InvalidData);
+                (held.is_sent() || read.is_err())
+                    .then(|| read.and_then(|()| parse(&entry, number, *held).ok_or_else(damaged)))
+            }))
     }
 }
 
@@ -113,7 +134,7 @@ fn read_entry(file: &mut impl Read, entry: &mut Vec<u8>) -> io::Result<()> {
     file.read_exact(entry)
 }
 
-fn parse(entry: &[u8], fate: HeldFate) -> Option<HeldClaim> {
+fn parse(entry: &[u8], number: usize, fate: HeldFate) -> Option<HeldClaim> {
     let (line, rest) = entry.split_first_chunk()?;
     let (is_dated, archive) = rest.split_first()?;
     let read = ReadClaim {
@@ -121,6 +142,7 @@ fn parse(entry: &[u8], fate: HeldFate) -> Option<HeldClaim> {
         is_dated: *is_dated != 0,
     };
     Some(HeldClaim {
+        number,
         line: u64::from_le_bytes(*line),
         read,
         fate,

@@ -32,7 +32,7 @@ use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
 use model::lens::ClaimValue;
-use model::record::{ClaimCell, Edition, Subject, TableEdition};
+use model::record::{ClaimCell, Edition, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -267,14 +267,15 @@ impl FileEdition {
     ) -> Result<(), CommandFailure> {
         // A file with a new name may be an edition of any table.
         let is_guessed = self.options.table.is_none() && table != shares.new_table();
-        let reason = self.sources.iter().find_map(|(identity, extent)| {
-            let ErasedFiles { tables, contents } = &shares.get(*identity)?.erased;
+        // A source that has left a merge has no claims in the file, which only prunes its rows.
+        let mut stating = self.sources.iter().filter(|(_, it)| it.origin.is_some());
+        let reason = stating.find_map(|(identity, extent)| {
+            let erased @ ErasedFiles { tables, contents } = &shares.get(*identity)?.erased;
             let own = extent.contents().to_string();
             if contents.iter().any(|it| own.starts_with(it)) {
                 return Some("an import with the same contents".to_owned());
             }
-            let is_own = |it: &str| TableEdition::table_hash(it) == TableEdition::table_hash(table);
-            let own = tables.iter().any(|it| is_own(it)).then_some(table);
+            let own = erased.has_table(table).then_some(table);
             let other = tables.first().filter(|_| is_guessed).map(String::as_str);
             Some(format!("an import of the table {}", own.or(other)?))
         });
@@ -285,10 +286,7 @@ impl FileEdition {
     fn must_allow(&self, what: &str) -> Result<(), CommandFailure> {
         match self.options.allow_erased {
             Some(_) => Ok(()),
-            None => Err(CommandFailure::Refused(harmless(&format!(
-                "an operator has erased {what}: make sure that this file does not have the erased \
-                 data, and add --allow-erased=import"
-            )))),
+            None => Err(erased_import(what)),
         }
     }
 
@@ -407,6 +405,14 @@ impl<'a> FileEntry<'a> {
             facts: postcard::from_bytes(rest).ok()?,
         })
     }
+}
+
+/// The refusal of a file that may have the data of `what`, an erased import.
+pub fn erased_import(what: &str) -> CommandFailure {
+    CommandFailure::Refused(harmless(&format!(
+        "an operator has erased {what}: make sure that this file does not have the erased data, \
+         and add --allow-erased=import"
+    )))
 }
 
 /// Splits `bytes` at the first zero byte into the text before it and the remainder.

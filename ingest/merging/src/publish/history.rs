@@ -112,6 +112,7 @@ impl<'a> MergeHistory<'a> {
             claim_time: target.now,
             last_basis: None,
         };
+        history.must_not_repeat_erased()?;
         history.note_foreign_claims(consent)?;
         consent.must_be_given()?;
         match is_stored {
@@ -119,6 +120,25 @@ impl<'a> MergeHistory<'a> {
             false => history.continue_journal()?,
         }
         Ok(history)
+    }
+
+    /// Refuses a file whose last import is erased. Its import would do so too, but only after the
+    /// files before it have changed the table.
+    fn must_not_repeat_erased(&self) -> Result<(), CommandFailure> {
+        if self.stored.is_none() || self.target.allow_erased.is_some() {
+            return Ok(());
+        }
+        let client = self.writer.client;
+        for (agent, key) in &KeyFolder::new(self.target.keys, true).all_by_agent() {
+            if self.planned.contains(&as_read(&key.name)) {
+                let next = client.next_import("merge", Some(identity_of(client, *agent)?))?;
+                if next.erased.has_table(&self.table_name()) {
+                    let what = format!("an import of {} into this merge", key.name);
+                    return Err(importer::erased_import(&what));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Notes each new source that already has claims under the prefix which name no table. The
