@@ -69,6 +69,8 @@ fn a_merge_refuses_an_erased_file_before_it_changes_the_table() {
     node.write("merged.toml", plan.rsplit_once("[[file]]").unwrap().0);
     node.run("merge");
     assert!(node.prints("show table").contains(",41"));
+    node.write("merged.toml", &plan);
+    assert!(node.warns("merge").contains("--allow-erased=import"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::curation::GlobalView;
 use crate::error::ContextError;
 use api_types::answer::{ErasedFiles, TableHead};
 use model::AgentId;
-use model::editions::{EditionId, SourceEditions};
+use model::editions::{EditionId, EditionLineage, SourceEditions};
 use model::erasure::{ErasedFile, ErasureNote, table_note};
 use model::record::{EditionLists, Subject, TableEdition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +54,10 @@ pub fn erased_files_of(
     let mut seen = BTreeSet::new();
     // The contents that the user has allowed since.
     let mut allowed = BTreeSet::new();
-    for edition in lineage.editions().rev().filter(|it| visible(&it.prefixes)) {
+    for edition in with_claims(lineage)
+        .rev()
+        .filter(|it| visible(&it.prefixes))
+    {
         let is_erased = lineage.notes.erased.contains(&edition.id());
         if seen.insert(&edition.table) {
             let hash = table_note(edition.id());
@@ -71,7 +74,7 @@ pub fn erased_files_of(
     // A restore to an earlier time has left only the notes of these imports.
     let is_lost = |file: &&ErasedFile| lineage.editions().all(|it| it.sequence != file.sequence);
     for file in lineage.notes.files.iter().rev().filter(is_lost) {
-        let mut later = lineage.editions().filter(|it| it.sequence > file.sequence);
+        let mut later = with_claims(lineage).filter(|it| it.sequence > file.sequence);
         if later.all(|it| TableEdition::table_hash(it.table.as_str()) != file.table) {
             files.tables.push(TableEdition::table_of_hash(file.table));
         }
@@ -81,6 +84,12 @@ pub fn erased_files_of(
         }
     }
     Ok(files)
+}
+
+/// The editions whose files had any claim of the source. One that only prunes a source that has
+/// left a merge allows no erased data.
+fn with_claims(lineage: &EditionLineage) -> impl DoubleEndedIterator<Item = &TableEdition> {
+    (lineage.editions()).filter(|it| !it.lists.predicates.is_empty())
 }
 
 /// The notes by which imports recognise the file of an `edition` by `signer` once it is erased.
@@ -94,7 +103,7 @@ pub fn notes_on_file(
     let Some(own) = lineage.edition(edition) else {
         return Ok(Vec::new());
     };
-    let last = lineage.editions().rev().find(|it| it.table == own.table);
+    let last = with_claims(lineage).rev().find(|it| it.table == own.table);
     let later = last.map(TableEdition::id).filter(|it| *it != edition);
     let of_later = later.map(|it| ErasureNote::Hash(table_note(it)));
     let of_own = ErasureNote::file(signer, own);
