@@ -170,13 +170,13 @@ fn a_file_states_its_value_again_where_an_erased_one_had_replaced_it() {
 }
 
 #[test]
-fn erasing_an_added_value_leaves_the_values_before_it() {
+fn erasing_an_added_value_leaves_the_rest_of_its_list_until_the_import_is_undone() {
     let node = NodeFolder::start();
     import(&node, "ada,wide", "--period 2019-2021");
     import(&node, "ada,narrow", "--period 2019");
     import(&node, "ada,added", "--period 2019-2021 --add");
     assert!(erase_value(&node, "added")["may_count_again"].is_null());
-    assert_eq!(phones_by_year(&node), "narrow wide wide");
+    assert_eq!(phones_by_year(&node), "wide wide wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "narrow wide wide");
 }
@@ -285,16 +285,7 @@ fn a_file_takes_its_periods_back_without_signing_its_unchanged_rows() {
 }
 
 #[test]
-fn an_addition_revives_no_corrected_value() {
-    let node = NodeFolder::start();
-    import_periods(&node, &["2019-2021,wide", "2020,narrow"]);
-    import(&node, "ada,added", "--period 2019-2021 --add");
-    assert_eq!(table_with(&node, IN_2020), "ada,2020,narrow");
-    assert_eq!(
-        table_with(&node, "--valid-at 2021-06-01"),
-        "ada,2019-2021,added; wide"
-    );
-
+fn an_addition_revives_no_earlier_row_of_a_series() {
     let node = NodeFolder::start();
     let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";
     node.write("staff.csv", rows);
@@ -312,22 +303,9 @@ fn an_addition_leaves_the_values_of_a_list_to_which_a_claim_by_hand_belongs() {
     node.run("assert p://ada phone second --key Shop");
     import(&node, "ada,third", "--add");
     assert_eq!(table(&node), "ada,first; second; third");
-}
-
-#[test]
-fn an_addition_keeps_a_value_that_was_corrected_by_hand_for_a_part_of_the_time() {
-    for is_imported in [true, false] {
-        let node = NodeFolder::start();
-        import(&node, if is_imported { "ada,kept" } else { "bob,b" }, "");
-        if !is_imported {
-            node.run("assert p://ada phone kept --key Shop");
-        }
-        node.run("assert p://ada phone new --key Shop --valid-from 2020-01-01");
-        import(&node, "ada,added", "--add");
-        let before = table_with(&node, "--valid-at 2019-06-01");
-        assert!(before.contains("added; kept"), "{before}");
-        assert!(table_with(&node, IN_2020).contains("01,new"));
-    }
+    node.run("record value correct p://ada phone third --key Shop");
+    import(&node, "ada,last", "--add");
+    assert_eq!(table(&node), "ada,last; third");
 }
 
 #[test]
@@ -349,12 +327,14 @@ fn a_row_that_has_taken_its_period_back_keeps_its_date_in_later_editions() {
 
 #[test]
 fn a_repeated_list_of_which_one_value_is_erased_signs_nothing() {
-    let node = NodeFolder::start();
-    import(&node, "ada,kept ada,secret", "");
-    erase_value(&node, "secret");
-    let said = import(&node, "ada,kept ada,secret", "");
-    assert!(said.contains("0 created, 1 existing"), "{said}");
-    assert_eq!(table(&node), "ada,kept");
+    for flags in ["", "--add"] {
+        let node = NodeFolder::start();
+        import(&node, "ada,kept ada,secret", flags);
+        erase_value(&node, "secret");
+        let said = import(&node, "ada,kept ada,secret", flags);
+        assert!(said.contains("0 created, 1 existing"), "{said}");
+        assert_eq!(table(&node), "ada,kept");
+    }
 }
 
 #[test]

@@ -55,6 +55,10 @@ fn a_new_row_gets_no_copy_of_an_erased_value() {
         assert!(!node.prints("record export").contains("Secret"));
         assert_eq!(row(&node, "1~2").contains("Acme"), !erases_row);
         assert!(row(&node, "2~2").contains("Oslo"));
+        let later = read(&node, "orders.csv").replace("501,1,250\n", "");
+        node.write("orders.csv", &later);
+        node.run("merge");
+        assert!(!node.prints("record export").contains("Secret"));
     }
 }
 

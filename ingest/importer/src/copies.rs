@@ -4,7 +4,6 @@
 //! erasure only by its subject, so it is asked about each new copy as if that were the original.
 
 use crate::edition::{HeldClaim, HeldClaims, HeldFate};
-use crate::merging::MergeScope;
 use crate::report::ImportReport;
 use crate::send::{BatchSender, SendItem};
 use crate::sign::LineSigner;
@@ -15,20 +14,11 @@ use model::record::Subject;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// The first subject of each row that is stored under several, by its other subjects.
-#[derive(Debug)]
-pub(super) struct RowCopies<'m>(BTreeMap<&'m str, &'m str>);
+/// For each subject that gets a copy of a source's row, the subject that the row's own key gives.
+#[derive(Clone, Debug, Default)]
+pub struct RowCopies(pub BTreeMap<String, String>);
 
-impl<'m> RowCopies<'m> {
-    pub(super) fn of(merge: Option<&'m MergeScope>) -> Self {
-        let tables = merge.into_iter().flat_map(|it| &it.subjects);
-        let rows = tables.flat_map(BTreeMap::values);
-        let pairs = rows
-            .filter_map(|it| it.split_first())
-            .flat_map(|(first, others)| others.iter().map(move |it| (it.as_str(), first.as_str())));
-        Self(pairs.collect())
-    }
-
+impl RowCopies {
     /// Leaves out the changed claims whose originals the node would leave out, and reports them.
     pub(super) fn leave_out_erased(
         &self,
@@ -44,8 +34,7 @@ impl<'m> RowCopies<'m> {
         for claim in held.read_changed().map_err(no_temporary_file)? {
             let mut claim = claim.map_err(no_temporary_file)?;
             let subject = &mut claim.read.assertion.subject;
-            let Some(Ok(original)) = self.0.get(subject.as_str()).map(|it| Subject::new(*it))
-            else {
+            let Some(Ok(original)) = self.0.get(subject.as_str()).map(Subject::new) else {
                 continue;
             };
             *subject = original;

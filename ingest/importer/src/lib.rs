@@ -44,6 +44,7 @@ use common::text::{harmless, shell_word};
 use compat::format_3::Corrections;
 use compat::journals::ImportJournal;
 pub use compat::journals::journals;
+pub use copies::RowCopies;
 use counts::{SharedQuestions, SourceCounts};
 use edition::{DroppedSummary, EditionOptions, FileEdition};
 pub use edition::{ErasedScope, PruneScope, erased_import};
@@ -369,7 +370,7 @@ impl ImportCommand {
         let mut run = ImportRun {
             file: None,
             is_merged: !is_alone,
-            copies: copies::RowCopies::of(self.merge.as_ref()),
+            copies: self.merge.as_ref().map(|it| &it.copies),
             signer,
             progress: &progress,
             sender: &sender,

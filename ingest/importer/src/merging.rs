@@ -32,6 +32,8 @@ pub struct MergeScope {
     pub former_sources: Vec<String>,
     /// The other subjects of rows, for each table of the source.
     pub subjects: Vec<RowSubjects>,
+    /// The rows that are stored under the subjects of the rows that look them up.
+    pub copies: crate::RowCopies,
     /// The predicates whose numbers keep their unit, since all files have the same.
     pub as_written: Vec<String>,
 }

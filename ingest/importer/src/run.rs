@@ -39,7 +39,7 @@ pub(super) struct ImportRun<'a> {
     /// Whether the import is part of a merge.
     pub(super) is_merged: bool,
     /// The rows that a merge stores under several subjects.
-    pub(super) copies: RowCopies<'a>,
+    pub(super) copies: Option<&'a RowCopies>,
     pub(super) signer: LineSigner,
     pub(super) progress: &'a ImportProgress,
     pub(super) sender: &'a BatchSender<'a>,
@@ -237,8 +237,9 @@ impl ImportRun<'_> {
         };
         let is_repeated = compared.repeats_editions(&self.signer.shares);
         let held = &mut compared.held;
-        self.copies
-            .leave_out_erased(held, &self.signer, self.sender)?;
+        if let Some(copies) = self.copies {
+            copies.leave_out_erased(held, &self.signer, self.sender)?;
+        }
         let count = held.count_changed();
         if count > 0 && !(is_repeated && self.leaves_out_all(held)?) {
             self.progress.sink.begin_count(Some(count));

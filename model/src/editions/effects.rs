@@ -153,12 +153,16 @@ impl<'s> SourceEditions<'s> {
     fn hold(
         &self,
         cell: &DecidedCell<'_, '_, '_>,
-        rank: &StatementRank<'_>,
+        rank: &StatementRank,
         question: &mut EditedQuestion<'_, '_>,
     ) -> bool {
-        let Some(latest) = cell.state.holder else {
+        let Some(holder) = cell.state.holder else {
             return false;
         };
+        let date = holder.complete.and_then(|it| match it.edition.dating {
+            EditionDating::Dated(date) => Some(clamped(date, it.completed_at)),
+            EditionDating::Undated | EditionDating::PerClaim => None,
+        });
         for own in cell.added_later() {
             if let Some(claim) = question.claims.get_mut(own.at) {
                 rank.apply(cell, own, claim);
@@ -171,15 +175,10 @@ impl<'s> SourceEditions<'s> {
             };
             rank.apply(cell, own, claim);
             is_joined |= claim.timestamp != own.signed;
-            let confirming = rank.confirming(own);
-            let holder = confirming.unwrap_or(latest);
             if own.edition() == Some(holder.id) && claim.timestamp == own.signed {
                 continue;
             }
-            let date = confirming.and_then(|it| match it.complete?.edition.dating {
-                EditionDating::Dated(date) => Some(clamped(date, it.complete?.completed_at)),
-                EditionDating::Undated | EditionDating::PerClaim => None,
-            });
+            let date = date.filter(|_| !rank.is_earlier_row(own));
             let Some(edition) = self.lineage.import(holder.id) else {
                 continue;
             };
@@ -206,7 +205,7 @@ impl<'s> SourceEditions<'s> {
     fn drop_others(
         &mut self,
         cell: &DecidedCell<'_, '_, '_>,
-        rank: &StatementRank<'_>,
+        rank: &StatementRank,
         question: &mut EditedQuestion<'_, '_>,
     ) {
         let state = &cell.state;
@@ -298,8 +297,19 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
     }
 
     /// The claims that the holder does not have only because their values were added again.
-    pub(super) fn repeated(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> + Clone {
+    pub(super) fn repeated(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
         (self.state.repeated.iter()).filter_map(|at| self.claims.get(*at))
+    }
+
+    pub(super) fn latest_held(&self) -> Option<Timestamp> {
+        self.held().map(|it| it.signed).max()
+    }
+
+    /// Whether held claims of the two cells are valid at the same time.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        let overlaps =
+            |period: Validity| (other.held()).any(|it| it.claim.validity.overlap(period).is_some());
+        self.held().any(|it| overlaps(it.claim.validity))
     }
 
     pub(super) fn period(&self) -> &'a str {

@@ -147,7 +147,7 @@ impl SourceClaim<'_> {
 /// have the `ranks`, and `question` has all other effects of the editions.
 pub(super) fn leave_gaps(
     cells: &[DecidedCell<'_, '_, '_>],
-    ranks: &[StatementRank<'_>],
+    ranks: &[StatementRank],
     question: &mut EditedQuestion<'_, '_>,
 ) {
     let all = || cells.iter().flat_map(|it| it.claims);

@@ -18,7 +18,7 @@ use crate::erasure::{ClaimPlace, ClaimShape, SourceNotes};
 use crate::lens::{Cardinality, StoredClaim, clamped};
 use crate::record::{ArchivedAssertion, CellKey, ClaimCell, KeptCells, PrunedCells};
 use crate::{RecordId, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// A claim that one source signed alone.
 #[derive(Clone, Copy, Debug)]
@@ -68,8 +68,7 @@ pub(super) struct CellState<'s> {
     pub adopts_until: Option<Timestamp>,
     /// The complete editions on which this state rests.
     pub rests_on: Vec<&'s CompleteEdition>,
-    /// The cardinality of the cell's predicate.
-    pub cardinality: Cardinality,
+    cardinality: Cardinality,
 }
 
 /// The edition that has a cell.
@@ -296,9 +295,6 @@ impl<'s> SourceEditions<'s> {
                 // An addition joins the latest loose statement, and leaves the others alone.
                 let adopts_until = state.adopts_until.take();
                 state.held.extend(cell.latest_loose(adopts_until));
-                if state.adder().is_some() {
-                    state.held.extend(cell.loose_since_undated(adopts_until));
-                }
                 break;
             };
             let complete = self.lineage.find(mark.edition);
@@ -436,10 +432,10 @@ impl<'s> SourceEditions<'s> {
 }
 
 impl<'s> CellState<'s> {
-    /// The holder, if its record says that it only adds. Those of format version 4 cannot.
-    pub(super) fn adder(&self) -> Option<CellHolder<'s>> {
-        let adds = |it: &CompleteEdition| it.edition.keeping == KeptCells::Added;
-        self.holder.filter(|it| it.complete.is_some_and(adds))
+    /// Whether the holder's record says that it only adds. Those of format version 4 cannot.
+    pub(super) fn is_held_by_addition(&self) -> bool {
+        let complete = self.holder.and_then(|it| it.complete);
+        complete.is_some_and(|it| it.edition.keeping == KeptCells::Added)
     }
 
     fn hold(
@@ -464,14 +460,10 @@ impl<'s> CellState<'s> {
         let loose = cell.claims.iter().take_while(|it| it.mark.is_none());
         let between =
             (loose.enumerate()).filter(|(_, it)| it.is_adopted(until) && !it.is_adopted(after));
-        let stated = claims.iter().filter_map(|at| cell.claims.get(*at));
-        let covers_all = |it: &SourceClaim<'_>| {
-            let mut periods = stated.clone().map(|it| it.claim.validity);
-            self.adder().is_none() || periods.all(|period| it.claim.validity.covers(period))
-        };
-        let replacing = (between.clone().map(|(_, it)| it))
-            .filter(|it| it.claim.replaces_other_values(self.cardinality) && covers_all(it));
+        let made = between.clone().map(|(_, it)| it);
+        let replacing = made.filter(|it| it.claim.replaces_other_values(self.cardinality));
         let latest = latest_statement(replacing);
+        let stated = claims.iter().filter_map(|at| cell.claims.get(*at));
         let stated = stated.map(|it| it.signed).max();
         let replaces = latest > stated;
         let is_held = |it: &SourceClaim<'_>| match replaces {
@@ -586,16 +578,6 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         statement.map(|(at, _)| at).collect()
     }
 
-    /// The latest adopted loose statement without a period, and all adopted loose claims since.
-    fn loose_since_undated(self, adopts_until: Option<Timestamp>) -> impl Iterator<Item = usize> {
-        let loose = self.claims.iter().take_while(|it| it.mark.is_none());
-        let adopted = (loose.enumerate()).filter(move |(_, it)| it.is_adopted(adopts_until));
-        let undated = adopted.clone().map(|(_, it)| it);
-        let latest = latest_statement(undated.filter(|it| !it.claim.validity.is_bounded()));
-        let since = adopted.filter(move |(_, it)| latest.is_some_and(|time| it.signed >= time));
-        since.map(|(at, _)| at)
-    }
-
     /// Yields each edition that signed claims in the cell with their indices, the latest first. The
     /// range is empty if the claims are missing.
     fn signers(self) -> impl Iterator<Item = (EditionMark, std::ops::Range<usize>)> {
@@ -650,7 +632,7 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
                 validity.to(),
             )
         };
-        let mut added = BTreeSet::new();
+        let mut added = BTreeMap::new();
         let mut distinct = Vec::with_capacity(held.len());
         for own in held
             .chunk_by(|one, next| edition(one) == edition(next))
@@ -659,10 +641,13 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
             let own = own
                 .iter()
                 .filter_map(|at| Some((*at, self.claims.get(*at)?)));
-            let new = own.clone().filter(|(_, it)| !added.contains(&value(it)));
+            // A loose claim sorts first, but may have been made after the addition.
+            let new = own.clone().filter(|(_, it)| {
+                (added.get(&value(it))).is_none_or(|time| !it.is_marked() && it.signed > *time)
+            });
             distinct.extend(new.map(|(at, _)| at));
             let adding = own.filter(|(_, it)| it.is_added());
-            added.extend(adding.map(|(_, it)| value(it)));
+            added.extend(adding.map(|(_, it)| (value(it), it.signed)));
         }
         distinct.sort_unstable();
         let mut repeated = std::mem::replace(held, distinct);

@@ -229,26 +229,22 @@ proptest! {
     }
 
     #[test]
-    fn an_addition_revives_no_value_and_hides_none_of_its_own_cell(
+    fn an_addition_states_its_cell_anew(
         files in prop::collection::vec(file(), 1..5),
-        added in file(),
+        period in any::<prop::sample::Index>(),
     ) {
         let mut database = Database::default();
         for file in &files {
             database.import(file);
         }
-        let before = database.read().answers;
-        let rows = added.rows.iter().take(1).map(|(period, _)| (*period, u8::MAX));
-        let added = File { rows: rows.collect(), adds: true, ..added };
+        let cells = BTreeMap::from_iter(files.iter().flat_map(|it| it.rows.clone()));
+        let (period, value) = *period.get(&Vec::from_iter(cells));
+        let added = File { rows: [(period, u8::MAX)].into(), is_dated: false, adds: true };
         database.import(&added);
-        let rows = files.iter().flat_map(|it| &it.rows);
-        let own = rows.filter(|(period, _)| added.rows.contains_key(period));
-        let own = BTreeSet::from_iter(own.map(|(_, value)| value.to_string()));
-        for (before, mut after) in before.iter().zip(database.read().answers) {
-            after.remove(&u8::MAX.to_string());
-            prop_assert!(after.is_subset(before));
-            prop_assert_eq!(&after & &own, before & &own);
-        }
+        let mut expected = replayed(files.iter());
+        let both = BTreeSet::from([value, u8::MAX].map(|it| it.to_string()));
+        expected[period.0 as usize..period.1 as usize].fill(both);
+        prop_assert_eq!(database.read().answers, expected);
     }
 
     #[test]

@@ -244,7 +244,7 @@ impl SourceEditions<'_> {
         let is_undated = holder.is_some_and(|it| {
             it.restates
                 && it.edition.dating == EditionDating::Undated
-                && cell.state.adder().is_none()
+                && !cell.state.is_held_by_addition()
         });
         let dates = held.clone().map(|it| exclusions.date(it));
         let date = dates.min().filter(|_| !is_undated);

@@ -85,7 +85,7 @@ impl KnownCell<'_> {
             Keeping::Adding { is_repeated: true } if self.has_values(&others) => {
                 verdict.fates.fill(HeldFate::Existing);
             }
-            Keeping::AtNewDate | Keeping::AsSigned(_)
+            Keeping::AtNewDate | Keeping::AsSigned(_) | Keeping::Adding { .. }
                 if !verdict.is_kept
                     && self.stored.digest.is_some()
                     && !self.has_values(&others) =>

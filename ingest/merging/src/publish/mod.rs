@@ -23,7 +23,7 @@ use importer::report::ImportSummary;
 use importer::units::UnitConverter;
 use importer::{
     ErasedScope, IdentityChoice, ImportCommand, ImportContext, ImportOutput, MergeScope,
-    PruneScope, RowSubjects, SourceImport,
+    PruneScope, RowCopies, RowSubjects, SourceImport,
 };
 use matching::CELLS_MAX;
 use model::record::Subject;
@@ -207,6 +207,7 @@ impl MergeHistory<'_> {
                     prefix: plan.plan.settings.prefix.clone(),
                     former_sources: self.former_sources(),
                     subjects: other_subjects(rows),
+                    copies: copies(rows),
                     as_written: plan.predicates_in_one_unit(),
                 }),
                 table: planned
@@ -281,6 +282,14 @@ fn other_subjects(rows: &SourceRows) -> Vec<RowSubjects> {
         }
     }
     tables
+}
+
+fn copies(rows: &SourceRows) -> RowCopies {
+    let pairs = rows.things.iter().flat_map(|thing| {
+        let hosts = thing.hosts.iter().filter(|it| **it != thing.key);
+        hosts.map(|host| (host.clone(), thing.key.clone()))
+    });
+    RowCopies(pairs.collect())
 }
 
 /// Reads the cells that sources state under a prefix, or only those of one `source`.
