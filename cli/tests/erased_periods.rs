@@ -353,6 +353,17 @@ fn an_addition_leaves_an_ended_value_ended_and_the_others_in_force() {
 }
 
 #[test]
+fn an_end_lasts_until_a_file_has_its_value_again() {
+    let node = NodeFolder::start();
+    import_periods(&node, &["2019-2021,ended"]);
+    node.run("record value end p://ada phone ended --period 2020 --key Shop");
+    import_periods(&node, &["2015,other"]);
+    assert_eq!(phones_by_year(&node), "ended - -");
+    import_periods(&node, &["2015,other 2019-2021,ended"]);
+    assert_eq!(phones_by_year(&node), "ended ended ended");
+}
+
+#[test]
 fn an_undated_value_has_no_row_for_the_time_after_its_successor_has_ended() {
     for (end, later) in [("2021", " ada,2020,new"), ("2020", "")] {
         let node = NodeFolder::start();

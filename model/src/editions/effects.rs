@@ -234,7 +234,10 @@ impl<'s> SourceEditions<'s> {
         missing.sort_unstable();
         let last_ended = last_pruned.max(missing.into_iter().rfind(|id| self.stands(*id, &[])));
         let restated = cell.restated();
-        for own in cell.others() {
+        for own in cell
+            .others()
+            .filter(|it| !state.ends.contains(&it.claim.id))
+        {
             let undoable = own.edition().filter(|_| !own.is_relied_on);
             let undo = undoable.and_then(|it| self.undo_of(it));
             let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
@@ -363,7 +366,16 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
         true => is_later(it.edition()),
         false => !it.is_adopted(latest.adopts_until),
     };
+    // The end of a value for a period stays until a later edition states that value.
+    let is_in_force = |end: &SourceClaim<'_>| {
+        named.iter().any(|cell| {
+            let stated_until = cell.state.stated_by.and_then(|it| it.adopts_until);
+            !end.is_adopted(stated_until) && cell.held().any(|it| it.claim.value == end.claim.value)
+        })
+    };
     let DecidedCell { claims, state, .. } = first;
+    let ends = (claims.iter()).filter(|it| !it.is_marked() && it.claim.is_end());
+    state.ends = (ends.filter(|it| is_in_force(it)).map(|it| it.claim.id)).collect();
     (state.held).retain(|at| is_added_to && claims.get(*at).is_some_and(stays));
     state.repeated.clear();
     state.holder.take_if(|_| !is_added_to);

@@ -62,6 +62,8 @@ pub(super) struct CellState<'s> {
     pub held: Vec<usize>,
     /// The claims that the holder lacks only because an edition has added their values again.
     pub repeated: Vec<usize>,
+    /// The loose claims that end values of other cells, and that no edition drops with this one.
+    pub ends: Vec<RecordId>,
     /// Whether an edition pruned the claims that are not held.
     pub is_pruned: bool,
     /// The loose claims up to this time are earlier than the holder.
