@@ -285,6 +285,20 @@ fn a_file_takes_its_periods_back_without_signing_its_unchanged_rows() {
 }
 
 #[test]
+fn adding_a_stored_row_changes_no_answer() {
+    let node = NodeFolder::start();
+    for (file, expected) in [
+        ("2019-2021,wide", "wide wide wide"),
+        ("2020,narrow", "wide narrow wide"),
+        ("2019-2021,wide", "wide wide wide"),
+    ] {
+        import_periods(&node, &[file]);
+        import(&node, "ada,wide", "--period 2019-2021 --add");
+        assert_eq!(phones_by_year(&node), expected);
+    }
+}
+
+#[test]
 fn an_addition_revives_no_earlier_row_of_a_series() {
     let node = NodeFolder::start();
     let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";

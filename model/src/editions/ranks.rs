@@ -151,22 +151,34 @@ fn rank_by_editions(cells: &mut [RankedCell<'_, '_, '_, '_>]) {
     for stated in cells.chunk_by_mut(|one, next| one.cell.holder_id() == next.cell.holder_id()) {
         let complete = stated.first().and_then(|it| it.cell.state.holder?.complete);
         let signed = stated.iter().filter_map(|it| it.cell.latest_held()).max();
-        let undated = complete.zip(signed).map(|(it, signed)| {
-            let began = clamped(it.edition.timestamp, it.completed_at);
-            let newest = earlier.range(..began).next_back();
-            let outranking = newest.filter(|time| it.restates && **time >= signed);
-            let after = outranking.and_then(|time| Timestamp::from_ms(time.ms() + 1));
-            after.unwrap_or(signed)
-        });
-        for one in stated {
+        for one in stated.iter_mut() {
+            let state = &one.cell.state;
             one.rank.timestamp = match complete.map(|it| it.edition.dating) {
                 Some(EditionDating::Dated(date)) => one.cell.latest_held().max(Some(date)),
-                Some(EditionDating::Undated) => undated,
+                Some(EditionDating::Undated) => {
+                    // An edition that only adds takes no period back.
+                    let stating = match state.is_held_by_addition() {
+                        true => state.stated_by,
+                        false => complete,
+                    };
+                    signed.max(stating.and_then(|it| after_all_before(it, &earlier)))
+                }
                 Some(EditionDating::PerClaim) | None => one.rank.timestamp,
             };
-            earlier.extend(one.time());
         }
+        earlier.extend(stated.iter().filter_map(RankedCell::time));
     }
+}
+
+/// The first timestamp after those of `times` that are earlier than `stating`; `None` if there are
+/// none, or that edition leaves its claims their rank.
+fn after_all_before(stating: &CompleteEdition, times: &BTreeSet<Timestamp>) -> Option<Timestamp> {
+    let began = clamped(stating.edition.timestamp, stating.completed_at);
+    let newest = times
+        .range(..began)
+        .next_back()
+        .filter(|_| stating.restates)?;
+    Timestamp::from_ms(newest.ms() + 1)
 }
 
 /// The indices of the cells whose standing claims are valid at the same time as another cell's:
