@@ -290,7 +290,7 @@ fn adding_a_stored_row_changes_no_answer() {
     for (file, expected) in [
         ("2019-2021,wide", "wide wide wide"),
         ("2020,narrow", "wide narrow wide"),
-        ("2019-2021,wide", "wide wide wide"),
+        ("2019-2021,wide 2015,other", "wide wide wide"),
     ] {
         import_periods(&node, &[file]);
         import(&node, "ada,wide", "--period 2019-2021 --add");
