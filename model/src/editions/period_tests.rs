@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const DAY_MS: u64 = 86_400_000;
-const YEARS: std::ops::Range<i64> = 0..4;
+const YEARS: std::ops::Range<u8> = 0..4;
 
 /// The first year of a period, and the year after it.
-type Period = (i64, i64);
+type Period = (u8, u8);
 /// The values that count in each year.
 type Answers = Vec<BTreeSet<String>>;
 
@@ -44,8 +44,8 @@ struct Reading {
     head: Option<EditionId>,
 }
 
-fn year(number: i64) -> Option<ValidTime> {
-    ValidTime::from_ms(number)
+fn year(number: u8) -> Option<ValidTime> {
+    ValidTime::from_ms(number.into())
 }
 
 fn row(period: Period, value: u8, ms: u64) -> Assertion {
@@ -194,7 +194,7 @@ fn file() -> impl Strategy<Value = File> {
     (rows, prop::bool::weighted(0.3)).prop_map(|(rows, is_dated)| File {
         // Values differ between periods, so that an answer shows where each comes from.
         rows: (rows.into_iter())
-            .map(|((from, to), value)| ((from, to), (from * 40 + to * 10) as u8 + value))
+            .map(|((from, to), value)| ((from, to), from * 40 + to * 10 + value))
             .collect(),
         is_dated,
         adds: false,
@@ -243,7 +243,7 @@ proptest! {
         database.import(&added);
         let mut expected = replayed(files.iter());
         let both = BTreeSet::from([value, u8::MAX].map(|it| it.to_string()));
-        expected[period.0 as usize..period.1 as usize].fill(both);
+        expected[usize::from(period.0)..usize::from(period.1)].fill(both);
         prop_assert_eq!(database.read().answers, expected);
     }
 
