@@ -136,9 +136,49 @@ fn a_joined_row_is_erased_without_a_strangers_alias_and_no_merge_brings_it_back(
         assert!(!read(&node, "merged.csv").contains("Riga"));
         assert!(!node.prints("record export").contains("Quixwort"));
     }
-    edit(&node, "crm.csv", "Graz", "Linz");
+    edit(&node, "crm.csv", "x5002", "x5001");
     let said = node.run(&format!("{MERGE} --key cat --allow-erased"));
     assert!(read(&node, "merged.csv").contains("Riga"), "{said}");
+
+    edit(&node, "crm.csv", "Riga", "Bonn");
+    let said = node.run(&format!("{MERGE} --key cat"));
+    assert!(said.contains("--allow-erased"), "{said}");
+    assert_eq!(rows_with(&node, "x5001").len(), 1, "{said}");
+}
+
+#[test]
+fn an_erased_row_stays_out_whichever_file_spells_its_key() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write("a.csv", "email,city\nada@x.org,Riga\nbob@x.org,Oslo\n");
+    node.write("b.csv", "email,city\nADA@x.org,Riga\nBOB@x.org,Oslo\n");
+    node.write("c.csv", "email,city\nAda@x.org,Riga\nCy@x.org,Graz\n");
+    node.run("merge a.csv b.csv --on email");
+    node.run("record erase --subject merged://ada@x.org --yes");
+    let put_last_file_first = || {
+        let plan = read(&node, "merged.toml");
+        let mut parts = Vec::from_iter(plan.split("\n[[file]]\n"));
+        parts[1..].rotate_right(1);
+        node.write("merged.toml", &parts.join("\n[[file]]\n"));
+    };
+    let stays_out = |said: String| {
+        assert!(said.contains("--allow-erased"), "{said}");
+        let written = ["merged.csv", "merged.crosswalk.csv"].map(|it| read(&node, it));
+        let all = (written.concat() + &node.prints("record export")).to_lowercase();
+        assert!(!all.contains("riga") && !all.contains("ada@"), "{all}");
+    };
+    put_last_file_first();
+    stays_out(node.run("merge"));
+    // A source that is new to the merge now gives the key its spelling.
+    let plan = read(&node, "merged.toml");
+    let first = plan.split("\n[[file]]\n").nth(1).unwrap();
+    let new = first.replace("b.csv", "c.csv").replace("\"b\"", "\"c\"");
+    node.write("merged.toml", &format!("{plan}\n[[file]]\n{new}"));
+    put_last_file_first();
+    stays_out(node.run("merge"));
+    assert_eq!(rows_with(&node, "@").len(), 2);
+    node.run("merge --allow-erased");
+    assert_eq!(rows_with(&node, "Riga").len(), 1);
 }
 
 #[test]

@@ -9,7 +9,6 @@ pub mod cell_summary;
 mod changed_answers;
 pub mod claim;
 mod compat;
-mod copies;
 mod counts;
 mod download;
 mod edition;
@@ -20,6 +19,7 @@ pub mod history;
 mod identity;
 pub mod input;
 mod known_claims;
+mod left_out;
 mod merging;
 mod outcome;
 mod places;
@@ -44,7 +44,6 @@ use common::text::{harmless, shell_word};
 use compat::format_3::Corrections;
 use compat::journals::ImportJournal;
 pub use compat::journals::journals;
-pub use copies::RowCopies;
 use counts::{SharedQuestions, SourceCounts};
 use edition::{DroppedSummary, EditionOptions, FileEdition};
 pub use edition::{ErasedScope, PruneScope, erased_import};
@@ -52,6 +51,7 @@ pub use first_rows::FirstRows;
 use host::stop::StopRequest;
 pub use identity::IdentityChoice;
 use input::ImportInput;
+pub use left_out::OtherNames;
 pub use merging::{MappedRow, MergeScope, RowSubjects, SourceImport, SourceTables, TableDraft};
 use model::editions::ContentDigest;
 use model::{Stamp, Timestamp};
@@ -294,6 +294,8 @@ impl ImportCommand {
                 .keeping(self.merge.iter().flat_map(|it| it.as_written.clone())),
             timestamp: self.timestamp,
             is_newest: self.is_newest,
+            holds_new_sources: (self.merge.as_ref())
+                .is_some_and(|it| it.has_run_before && !it.other_names.0.is_empty()),
             now,
         };
         if let Some(merge) = &self.merge {
@@ -370,7 +372,7 @@ impl ImportCommand {
         let mut run = ImportRun {
             file: None,
             is_merged: !is_alone,
-            copies: self.merge.as_ref().map(|it| &it.copies),
+            other_names: self.merge.as_ref().map(|it| &it.other_names),
             signer,
             progress: &progress,
             sender: &sender,

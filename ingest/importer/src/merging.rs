@@ -32,8 +32,10 @@ pub struct MergeScope {
     pub former_sources: Vec<String>,
     /// The other subjects of rows, for each table of the source.
     pub subjects: Vec<RowSubjects>,
-    /// The rows that are stored under the subjects of the rows that look them up.
-    pub copies: crate::RowCopies,
+    /// The other subjects under which rows may have been erased.
+    pub other_names: crate::OtherNames,
+    /// Whether the database has had rows of the merge, so that some may be erased.
+    pub has_run_before: bool,
     /// The predicates whose numbers keep their unit, since all files have the same.
     pub as_written: Vec<String>,
 }

@@ -1,14 +1,14 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::ImportOutput;
-use super::copies::RowCopies;
 use super::edition::{
     ClosingTerms, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, HeldFate, ListingEnd,
     PruneScope,
 };
 use super::input::{self, ImportInput, InputLine};
+use super::left_out::{ErasureCheck, OtherNames};
 use super::progress::ImportProgress;
-use super::report::{ImportReport, RefusedLine};
+use super::report::RefusedLine;
 use super::rulings::ExportedRulings;
 use super::send::{BatchSender, OwnRecords, SendItem, SendPayload, refused};
 use super::sign::{LineSigner, UnsentReason};
@@ -38,8 +38,8 @@ pub(super) struct ImportRun<'a> {
     pub(super) file: Option<String>,
     /// Whether the import is part of a merge.
     pub(super) is_merged: bool,
-    /// The rows that a merge stores under several subjects.
-    pub(super) copies: Option<&'a RowCopies>,
+    /// The other subjects under which the rows of a merge may have been erased.
+    pub(super) other_names: Option<&'a OtherNames>,
     pub(super) signer: LineSigner,
     pub(super) progress: &'a ImportProgress,
     pub(super) sender: &'a BatchSender<'a>,
@@ -237,11 +237,15 @@ impl ImportRun<'_> {
         };
         let is_repeated = compared.repeats_editions(&self.signer.shares);
         let held = &mut compared.held;
-        if let Some(copies) = self.copies {
-            copies.leave_out_erased(held, &self.signer, self.sender)?;
+        let check = ErasureCheck {
+            signer: &self.signer,
+            sender: self.sender,
+        };
+        if let Some(names) = self.other_names {
+            check.leave_out_by(names, held)?;
         }
         let count = held.count_changed();
-        if count > 0 && !(is_repeated && self.leaves_out_all(held)?) {
+        if count > 0 && !(is_repeated && check.leaves_out_all(held)?) {
             self.progress.sink.begin_count(Some(count));
             self.file = None; // held claims may come from any file
             self.send_batches(|run, queue| run.queue_held(held, queue))?;
@@ -319,44 +323,6 @@ impl ImportRun<'_> {
         summary.existing += confirmed;
         summary.confirmed += confirmed;
         Ok(())
-    }
-
-    /// Asks the node whether it leaves out all new values as erased, and counts them if so. A
-    /// repeated file then needs no entry in the history.
-    fn leaves_out_all(&self, held: &mut HeldClaims) -> Result<bool, CommandFailure> {
-        let trial = Mutex::new(ImportReport::default());
-        let sender = self.sender.trying(&trial);
-        let accompanying = held.count(HeldFate::Accompanying);
-        let claims = held.read_changed().map_err(no_temporary_file)?;
-        let is_new = |it: &io::Result<HeldClaim>| {
-            !it.as_ref()
-                .is_ok_and(|it| it.fate == HeldFate::Accompanying)
-        };
-        let mut claims = claims.filter(is_new).peekable();
-        let (mut batch, mut batch_bytes, mut count) = (Vec::new(), 0, 0);
-        while let Some(claim) = claims.next() {
-            let HeldClaim {
-                line, read, bytes, ..
-            } = claim.map_err(no_temporary_file)?;
-            batch.extend(
-                self.signer
-                    .unmarked(read)
-                    .map(|payload| SendItem { line, payload }),
-            );
-            (batch_bytes, count) = (batch_bytes + bytes, count + 1);
-            let is_full = batch.len() >= BATCH_LINES_MAX || batch_bytes >= BATCH_BYTES_MAX;
-            if is_full || claims.peek().is_none() {
-                sender.deliver(std::mem::take(&mut batch))?;
-                batch_bytes = 0;
-                if lock(&trial).summary.erased < count {
-                    return Ok(false);
-                }
-            }
-        }
-        let mut report = lock(self.sender.report);
-        report.take_left_out(&mut lock(&trial));
-        report.summary.existing += accompanying;
-        Ok(true)
     }
 
     /// Queues the buffered claims that must be sent.

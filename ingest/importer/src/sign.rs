@@ -57,6 +57,8 @@ pub(super) struct LineSigner {
     pub(super) format: u16,
     /// Whether dated claims are known to be newer than all earlier claims of their authors.
     pub(super) is_newest: bool,
+    /// Whether the claims of new sources are held back too, to be checked against erasures.
+    pub(super) holds_new_sources: bool,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
     pub(super) feed_copy: FeedCopy,
@@ -187,7 +189,8 @@ impl LineSigner {
             is_dated: date.is_some(),
         };
         let has_past = (self.shares.get(author.identity)).is_some_and(|it| it.has_past);
-        let is_compared = has_past && !(self.is_newest && read.is_dated);
+        let is_compared =
+            self.holds_new_sources || (has_past && !(self.is_newest && read.is_dated));
         let is_held =
             (self.edition).note(number, author.identity, &read, is_compared, &self.shares);
         let mut payloads = sources;

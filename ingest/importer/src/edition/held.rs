@@ -22,7 +22,7 @@ pub(crate) enum HeldFate {
     Accompanying,
     /// The claim is new in a series of dated claims whose others the node has, and must be sent.
     Extending,
-    /// The claim copies one that an operator has erased, and must not be sent.
+    /// An operator has erased the claim under another subject, so it must not be sent.
     Erased,
 }
 

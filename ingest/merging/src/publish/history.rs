@@ -171,6 +171,11 @@ impl<'a> MergeHistory<'a> {
         Ok(())
     }
 
+    /// Whether an earlier run has had any of the plan's sources.
+    pub(super) fn has_run_before(&self) -> bool {
+        self.added != self.planned
+    }
+
     /// The name of the table of which each file is an edition.
     pub(super) fn table_name(&self) -> String {
         merge_table(&self.prefix).to_string()

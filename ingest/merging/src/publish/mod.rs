@@ -13,6 +13,7 @@ use crate::aliases::{AliasWriter, NamePair, NameRelation, NameVerdicts, known, m
 use crate::plan::file::PlanFile;
 use crate::profile::cells::{HeldCell, HeldValue, SharedNames};
 use crate::rows::identity::EarlierRows;
+use crate::rows::shared_key::other_spellings;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use api_types::answer::StatementList;
@@ -23,7 +24,7 @@ use importer::report::ImportSummary;
 use importer::units::UnitConverter;
 use importer::{
     ErasedScope, IdentityChoice, ImportCommand, ImportContext, ImportOutput, MergeScope,
-    PruneScope, RowCopies, RowSubjects, SourceImport,
+    OtherNames, PruneScope, RowSubjects, SourceImport,
 };
 use matching::CELLS_MAX;
 use model::record::Subject;
@@ -31,7 +32,7 @@ use model::{AgentId, RecordId, Timestamp};
 use signing::identities::identity_of;
 use signing::key_folder::{KeyFolder, as_read};
 use signing::no_curator;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use stemedb_client::NodeClient;
 
@@ -157,7 +158,7 @@ impl MergeHistory<'_> {
         let is_unchanged = known.are_stored && has_same_aliases;
         let imports = match is_unchanged {
             true => unchanged_imports(plan, matched, self.target.writer.client)?,
-            false => self.import_all(plan, matched, output)?,
+            false => self.import_all(plan, known, matched, output)?,
         };
         if self.is_stored() {
             tie_rule::sign(plan, &self.prefix, self.target)?;
@@ -168,7 +169,10 @@ impl MergeHistory<'_> {
         };
         let may_be_named = |it: &String| !published.is_erased(it) && Subject::new(&**it).is_ok();
         let wanted = matched.aliases.iter();
-        let wanted = wanted.filter(|it| may_be_named(&it.from) && may_be_named(&it.to));
+        // An erasure takes a subject's aliases with it, so one that is stored has been allowed.
+        let wanted = wanted.filter(|it| {
+            known.own.contains_key(it) || (may_be_named(&it.from) && may_be_named(&it.to))
+        });
         self.update_aliases(known, wanted.collect())
             .inspect_err(|_| {
                 self.target.progress.warn(
@@ -184,6 +188,7 @@ impl MergeHistory<'_> {
     fn import_all(
         &mut self,
         plan: &PlanFile,
+        known: &KnownRows,
         matched: &MatchedRows,
         output: &mut dyn ImportOutput,
     ) -> Result<Vec<SourceImport>, CommandFailure> {
@@ -207,7 +212,8 @@ impl MergeHistory<'_> {
                     prefix: plan.plan.settings.prefix.clone(),
                     former_sources: self.former_sources(),
                     subjects: other_subjects(rows),
-                    copies: copies(rows),
+                    other_names: other_names(rows, matched, known),
+                    has_run_before: self.has_run_before(),
                     as_written: plan.predicates_in_one_unit(),
                 }),
                 table: planned
@@ -215,7 +221,12 @@ impl MergeHistory<'_> {
                     .options(Some(planned.mapping.clone()), &plan.plan.settings),
                 ..ImportCommand::default()
             };
-            let import = tables.import(&command, target.context(), output)?;
+            let mut import = tables.import(&command, target.context(), output)?;
+            let subjects = rows.things.iter().flat_map(|it| it.stored_under());
+            let respelled = subjects.filter(|subject| {
+                other_spellings(&matched.files, subject).any(|it| import.erased.contains(&it))
+            });
+            import.erased.extend(Vec::from_iter(respelled.cloned()));
             // An import with refused lines prunes nothing, so the next one must try again.
             if import.summary.refused == 0 {
                 self.note_pruned();
@@ -284,12 +295,24 @@ fn other_subjects(rows: &SourceRows) -> Vec<RowSubjects> {
     tables
 }
 
-fn copies(rows: &SourceRows) -> RowCopies {
-    let pairs = rows.things.iter().flat_map(|thing| {
-        let hosts = thing.hosts.iter().filter(|it| **it != thing.key);
-        hosts.map(|host| (host.clone(), thing.key.clone()))
-    });
-    RowCopies(pairs.collect())
+/// Finds the subjects under which the rows of a source may have been erased: that of the row's own
+/// key if it is copied, and those in another file's spelling, unless the database has the subject.
+fn other_names(rows: &SourceRows, matched: &MatchedRows, known: &KnownRows) -> OtherNames {
+    let mut names = BTreeMap::<String, BTreeSet<String>>::new();
+    for thing in &rows.things {
+        for subject in thing.stored_under() {
+            let is_copy = !thing.hosts.is_empty() && thing.key != *subject;
+            let original = is_copy.then_some(&thing.key);
+            let new = std::iter::once(subject).chain(original);
+            let new = new.filter(|it| !known.earlier.0.contains_key(*it));
+            let respelled = new.flat_map(|it| other_spellings(&matched.files, it));
+            for name in original.cloned().into_iter().chain(respelled) {
+                names.entry(subject.clone()).or_default().insert(name);
+            }
+        }
+    }
+    let lists = names.into_iter();
+    OtherNames(lists.map(|(it, all)| (it, Vec::from_iter(all))).collect())
 }
 
 /// Reads the cells that sources state under a prefix, or only those of one `source`.

@@ -1,6 +1,7 @@
 //! Joins the rows of files that share a key: compares keys by value, and looks up a row for each of
 //! the rows that repeat its key in another file.
 
+use super::copies::original_key;
 use super::identity::{EarlierRows, SubjectChooser};
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
 use super::{KnownRows, key_reading};
@@ -99,13 +100,28 @@ pub(super) fn unify_spellings(
             kept.insert(written, before.to_owned());
         }
     }
-    let keyed = files.iter_mut().filter(|it| it.shares_subjects);
-    for thing in keyed.flat_map(|it| &mut it.things) {
-        if let Some(key) = spellings.get(&value_of(&thing.key)) {
-            thing.respell(key);
+    for file in files.iter_mut().filter(|it| it.shares_subjects) {
+        for thing in &mut file.things {
+            let spelling = spellings.get(&value_of(&thing.key));
+            if let Some(key) = spelling.filter(|it| **it != thing.key) {
+                file.own_spellings.insert(key.clone(), thing.key.clone());
+                thing.respell(key);
+            }
         }
     }
     kept
+}
+
+/// Yields what `subject` would be with the other spellings that the `files` have for its key.
+pub(crate) fn other_spellings<'f>(
+    files: &'f [SourceRows],
+    subject: &'f str,
+) -> impl Iterator<Item = String> + 'f {
+    files.iter().filter_map(move |file| {
+        let keys = [subject, original_key(without_number(subject))];
+        let (key, own) = (keys.iter()).find_map(|it| file.own_spellings.get_key_value(*it))?;
+        Some(subject.replacen(key, own, 1))
+    })
 }
 
 /// Finds the rows that the last run joined by a key in another case, and that now have a subject

@@ -35,6 +35,8 @@ pub(crate) struct SourceRows {
     pub(crate) date_order: Option<DateOrder>,
     /// Says how the days in the keys are read, if the file does not show that.
     pub(crate) day_note: Option<String>,
+    /// The file's own spelling of each key for which the merge uses another.
+    pub(crate) own_spellings: BTreeMap<String, String>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
     /// Whether the keys are the numbers of the rows, and so say nothing about a row.
@@ -134,6 +136,7 @@ impl SourceRows {
             planned_order: mapping.date_order,
             date_order: None,
             day_note: None,
+            own_spellings: BTreeMap::new(),
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
             has_row_numbers: file.place.row_numbers,
             has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),
