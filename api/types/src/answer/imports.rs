@@ -88,8 +88,11 @@ pub struct TableHead {
     pub file: String,
     /// The first 100 of the table's predicates, in byte order.
     pub predicates: Vec<String>,
-    /// The digest of the edition's claims and flags.
+    /// The digest of the edition's claims.
     pub contents: String,
+    /// True if the edition added its claims to earlier ones, and replaced none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_adds: bool,
 }
 
 impl TableHead {

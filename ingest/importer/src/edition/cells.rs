@@ -109,6 +109,11 @@ impl KnownCell<'_> {
         verdict
     }
 
+    /// Whether the cell's claims are all pruned, undone or taken back, and no longer in the table.
+    pub(super) fn is_vacated(self) -> bool {
+        self.cell.outside_table && self.cell.claims == 0 && self.cell.overruled_claims.is_empty()
+    }
+
     /// Counts the stored values that are not among the file's `claims`. A value that only gets
     /// another date, tier or confidence is not replaced.
     pub(super) fn replaced_by(self, claims: &[FileEntry<'_>]) -> u64 {

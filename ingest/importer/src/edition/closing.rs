@@ -194,7 +194,7 @@ impl ComparedFile {
                 // The file must also prevail if a withdrawn edition is restored.
                 is_followed
                     && is_same_file
-                    && source.extent.is_that_of(head)
+                    && source.extent.repeats(head, &self.options)
                     && !share.is_latest_withdrawn
             }
             None => source.extent.origin.is_none(),

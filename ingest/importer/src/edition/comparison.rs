@@ -145,7 +145,7 @@ impl FileEdition {
             let keeping = match extent.dating() {
                 _ if !shares.takes_editions => Keeping::WithoutEdition,
                 _ if self.options.add => Keeping::Adding {
-                    is_repeated: head.is_some_and(|it| extent.is_that_of(it)),
+                    is_repeated: head.is_some_and(|it| extent.repeats(it, &self.options)),
                 },
                 EditionDating::Dated(_) if !self.options.whole => Keeping::AtNewDate,
                 dating @ (EditionDating::Dated(_)
@@ -359,7 +359,7 @@ impl ComparedFile {
             shares.get(**identity).is_some_and(|share| {
                 let head = share
                     .head(&self.table)
-                    .filter(|it| source.extent.is_that_of(it));
+                    .filter(|it| source.extent.repeats(it, &self.options));
                 // The latest import may have left out what is allowed now.
                 self.options.allow_erased.is_none()
                     && head.is_some_and(|it| share.latest_import.as_ref() == Some(&it.import))
@@ -456,8 +456,9 @@ impl ComparedFile {
             return Ok(());
         };
         let question = (first.agent, first.predicate);
-        let first_known = known.range((first.agent, first.predicate, "")..).next();
-        let first_known = first_known.filter(|(key, _)| (key.0, key.1) == question);
+        let from_here = known.range((first.agent, first.predicate, "")..);
+        let mut of_question = from_here.take_while(|(key, _)| (key.0, key.1) == question);
+        let first_known = of_question.find(|(_, it)| !it.is_vacated());
         let was_answered = first_known.is_some();
         let is_foreign = first_known.is_some_and(|(_, it)| it.cell.other_table);
         let cells = claims.chunk_by(|one, next| one.period == next.period);

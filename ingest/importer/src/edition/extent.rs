@@ -1,6 +1,6 @@
 //! Summarises one source's claims in a file: their predicates, periods, dates and contents.
 
-use super::FileEntry;
+use super::{EditionOptions, FileEntry};
 use api_types::answer::TableHead;
 use model::editions::{ClaimOrigin, ContentDigest};
 use model::record::{ClaimCell, EditionDating, Predicate};
@@ -73,9 +73,10 @@ impl SourceExtent {
         ContentDigest(self.contents.to_le_bytes())
     }
 
-    /// Whether `head` is an edition of a file with exactly these claims.
-    pub(super) fn is_that_of(&self, head: &TableHead) -> bool {
+    /// Whether `head` says all that the file would, if imported with these `options`.
+    pub(super) fn repeats(&self, head: &TableHead, options: &EditionOptions) -> bool {
         ContentDigest::from_hex(&head.contents) == Some(self.contents())
+            && (options.add || !head.only_adds)
     }
 
     /// Counts the predicates that a table shares with the file, if it may have subjects under

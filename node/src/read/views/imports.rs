@@ -11,7 +11,7 @@ use model::editions::EditionId;
 use model::erasure::{ErasureNote, ErasureRule, KeyStart};
 use model::identities::KeyState;
 use model::lens::LensFeature;
-use model::record::Subject;
+use model::record::{KeptCells, Subject};
 use model::{AgentId, RecordId, Stamp};
 use resolve::curation::GlobalView;
 use resolve::curation::editions::EditionLookup;
@@ -110,6 +110,7 @@ fn table_head(table: &SourceTable, register: &ImportRegister) -> TableHead {
         file: share.map_or("", |it| it.import.file.as_str()).to_owned(),
         predicates: predicates.map(ToString::to_string).collect(),
         contents: edition.contents.to_string(),
+        only_adds: edition.keeping == KeptCells::Added,
     }
 }
 
