@@ -205,7 +205,8 @@ parameters! {
          place of a digest. A claim with several authors is listed under the first.";
     TABLE = "table", Kept, Takes::Hex64,
         "The BLAKE3 hash of a table's name. Cells are then described for the import of its next \
-         edition. The name itself may be a person's, and so stays out of logs.";
+         edition, also those in which no claim counts. The name itself may be a person's, and so \
+         stays out of logs.";
     RAW = "raw", Kept, Takes::Truth,
         "With `true`, CSV has text exactly as it was signed. Otherwise text that a spreadsheet \
          would run as a formula gets a leading apostrophe.";

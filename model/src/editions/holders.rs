@@ -529,8 +529,8 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
                 .chain(earlier)
                 .filter(|(it, by)| it.prunes(by));
             let was_pruned = prunes.count() > 0 && mark.is_some();
-            // An edition does not list a pruned cell as replaced, so a claim may be missing unseen.
-            // From format version 5 on, one that keeps the cell can only mean such a claim.
+            // An edition of format version 4 lists no cell as replaced, so its claim may be missing
+            // unseen. A later one that keeps a pruned cell can only mean such a claim.
             let keeper = latest.filter(|(it, _)| it.list == CellList::Kept);
             if was_pruned && keeper.is_some_and(|(_, it)| it.edition.lists.replaced.is_some()) {
                 inheritance.is_missing = true;

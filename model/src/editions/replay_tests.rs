@@ -217,7 +217,8 @@ impl Database {
             let stored = self.read(place, edition.follows);
             let is_implied = file.keeping == KeptCells::Scope && stored.is_in_table;
             let Some(values) = file.cells.get(&place) else {
-                let is_pruned = file.prunes && file.keeping == KeptCells::Scope && stored.is_listed;
+                let is_pruned =
+                    file.prunes && file.keeping == KeptCells::Scope && !stored.counting.is_empty();
                 if (is_implied || is_pruned) && edition.lists.predicates.contains(place.1) {
                     edition.lists.lacking.insert(key(place));
                 }
@@ -332,21 +333,14 @@ proptest! {
         }));
         let right = replayed(standing.values().copied());
         let table = database.table();
-        let mut pruning = (0..).zip(&steps).filter(|(_, (it, _))| it.prunes);
-        let has_undone_prune = pruning.any(|(at, _)| !standing.contains_key(&at));
         for place in places() {
             let sample = stated(place, 0, 0);
             let is_here =
                 |it: &Assertion| it.subject == sample.subject && it.predicate == sample.predicate;
             if !removed.iter().any(is_here) {
                 prop_assert_eq!(table.get(&place), right.get(&place));
-            } else if let Some((values, date)) = table.get(&place) {
-                // An edition does not list a pruned cell as replaced. Undoing the prune then brings
-                // the earlier value back, as that of its own file.
-                let earlier = standing.values().filter(|it| has_undone_prune && it.date == *date);
-                let earlier = earlier.filter_map(|it| replayed([*it].into_iter()).remove(&place));
-                let mut allowed = right.get(&place).cloned().into_iter().chain(earlier);
-                prop_assert!(allowed.any(|(had, _)| values.is_subset(&had)));
+            } else if let Some((values, _)) = table.get(&place) {
+                prop_assert!(right.get(&place).is_some_and(|(had, _)| values.is_subset(had)));
             }
         }
     }
@@ -386,6 +380,7 @@ fn a_pruned_value_is_not_kept_in_place_of_a_missing_one() {
     database.import(1, &mayors(1, &[(0, 0), (1, 0)]));
     database.import(2, &mayors(2, &[(0, 0)]));
     database.import(3, &mayors(3, &[(0, 0), (1, 1)]));
+    database.parts[2].lists.replaced = None;
     let part = File {
         prunes: false,
         keeping: KeptCells::Listed,
@@ -395,6 +390,17 @@ fn a_pruned_value_is_not_kept_in_place_of_a_missing_one() {
     assert_eq!(database.import(5, &mayors(5, &[(0, 0), (1, 1)])), 0);
     database.claims.pop();
     assert_eq!(database.table(), replayed([mayors(5, &[(0, 0)])].iter()));
+}
+
+#[test]
+fn undoing_a_prune_brings_back_no_value_that_a_missing_one_has_replaced() {
+    let mut database = Database::default();
+    database.import(1, &mayors(1, &[(0, 0), (1, 0)]));
+    database.import(2, &mayors(2, &[(0, 0)]));
+    database.import(3, &mayors(3, &[(0, 0), (1, 1)]));
+    database.claims.pop();
+    database.undone.insert(import_id(2));
+    assert_eq!(database.table(), replayed([mayors(3, &[(0, 0)])].iter()));
 }
 
 #[test]

@@ -122,7 +122,8 @@ impl SourceEditions<'_> {
     }
 
     /// Describes the cells of `own`, the source's claims on a question, for an edition that follows
-    /// `head`. A cell is left out if it has nothing that such an edition needs to know.
+    /// `head`. That includes the cells in which no claim counts: an undo may bring those claims
+    /// back, so the edition must say whether it replaces them.
     pub fn table_cells<'a>(
         &mut self,
         own: &mut [SourceClaim<'a>],
@@ -248,7 +249,7 @@ impl SourceEditions<'_> {
         });
         let dates = held.clone().map(|it| exclusions.date(it));
         let date = dates.min().filter(|_| !is_undated);
-        let described = TableCell {
+        Some(TableCell {
             statement: CellStatement {
                 author,
                 cell: first.cell,
@@ -267,8 +268,6 @@ impl SourceEditions<'_> {
             series,
             overruled: overruled.map(|it| dated(it, exclusions.date(it))).collect(),
             erased_period: None,
-        };
-        let matters = described.is_in_table || described.statement.claims > 0;
-        (matters || !described.overruled.is_empty()).then_some(described)
+        })
     }
 }
