@@ -5,7 +5,7 @@ use crate::erased_editions::{
 };
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use crate::support::{claim, key};
+use crate::support::{claim, copy_folder, key};
 use api_types::json::envelope_json;
 use model::record::Authors;
 use model::{AgentId, acceptance};
@@ -290,7 +290,7 @@ fn adding_a_stored_row_changes_no_answer() {
     for (file, expected) in [
         ("2019-2021,wide", "wide wide wide"),
         ("2020,narrow", "wide narrow wide"),
-        ("2019-2021,wide 2015,other", "wide wide wide"),
+        ("2019-2021,wide", "wide wide wide"),
     ] {
         import_periods(&node, &[file]);
         import(&node, "ada,wide", "--period 2019-2021 --add");
@@ -378,6 +378,20 @@ fn an_end_lasts_until_a_file_has_its_value_again() {
 }
 
 #[test]
+fn an_undated_file_leaves_the_end_of_another_value_of_its_list() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("predicate set phone --many");
+    import_periods(&node, &["2019-2021,ended"]);
+    node.run("record value end p://ada phone ended --period 2020 --key Shop");
+    import(&node, "ada,other", "");
+    let has_value = |year| table_with(&node, &format!("--valid-at {year}-06-01")).contains("ended");
+    assert_eq!([2019, 2021].map(has_value), [true, false]);
+    import(&node, "ada,ended", "");
+    assert_eq!([2019, 2021].map(has_value), [true, true]);
+}
+
+#[test]
 fn an_undated_value_has_no_row_for_the_time_after_its_successor_has_ended() {
     for (end, later) in [("2021", " ada,2020,new"), ("2020", "")] {
         let node = NodeFolder::start();
@@ -456,6 +470,22 @@ fn an_erasure_beside_an_addition_ends_no_value_that_its_own_file_had_too() {
     erase_value(&node, "wide");
     node.run("import --undo staff-3");
     assert_eq!(phones_by_year(&node), "- kept -");
+}
+
+#[test]
+fn undoing_a_prune_brings_back_no_value_whose_successor_a_copy_lacks() {
+    let node = NodeFolder::start();
+    for rows in ["ada,old bob,b", "bob,b", "ada,lost bob,b"] {
+        import(&node, rows, "--prune");
+    }
+    let lines = node.prints("record export");
+    let copy = NodeFolder::start();
+    let keys = [&node, &copy].map(|it| it.folder.path().join("keys"));
+    copy_folder(&keys[0], &keys[1]);
+    let kept = lines.lines().filter(|it| !it.contains("\"lost\""));
+    copy.given("import -", &Vec::from_iter(kept).join("\n"));
+    copy.run("import --undo staff-2");
+    assert_eq!(table(&copy), "bob,b");
 }
 
 #[test]

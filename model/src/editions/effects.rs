@@ -8,7 +8,9 @@
 use super::erased::leave_gaps;
 use super::holders::{CellClaims, CellState};
 use super::ranks::{StatementRank, rank};
-use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
+use super::{
+    ClaimRole, Confirmation, EditionId, EditionLineage, EditionMark, SourceClaim, SourceEditions,
+};
 use crate::erasure::{ClaimGap, SourceNotes};
 use crate::lens::{Cardinality, ExclusionReason, NO_TEXT, StoredClaim, clamped};
 use crate::record::{EditionDating, Validity};
@@ -143,7 +145,8 @@ impl<'s> SourceEditions<'s> {
             (it.claims.first()).map(|it| (it.cell.subject, it.cell.predicate))
         };
         for named in cells.chunk_by_mut(|one, next| name(one) == name(next)) {
-            end_claims_without_period(named);
+            end_claims_without_period(named, self.lineage);
+            keep_ends(named);
         }
         cells
     }
@@ -345,7 +348,7 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
 
 /// An edition that answers a question by named periods replaces the source's earlier answer
 /// without one. `cells` have one subject and predicate, and are sorted by period.
-fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
+fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>], lineage: &EditionLineage) {
     let Some((first, named)) = cells.split_first_mut() else {
         return;
     };
@@ -358,7 +361,12 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     let is_later = |id: Option<EditionId>| id >= Some(latest.id);
     let stated_by = first.state.stated_by.map(|it| it.id);
     let is_added_to = first.has_additions() && is_later(first.holder_id());
-    if is_later(stated_by) || (is_later(first.holder_id()) && !is_added_to) {
+    // Before format version 5 an addition did bring the answer back, and stored answers stay.
+    let is_back = first.held().any(|own| {
+        let edition = own.edition().and_then(|it| lineage.find(it));
+        own.is_added() && is_later(own.edition()) && edition.is_some_and(|it| !it.restates)
+    });
+    if is_later(stated_by) || is_back || (is_later(first.holder_id()) && !is_added_to) {
         return;
     }
     // A later addition stays, and brings back nothing that was ended before it.
@@ -366,16 +374,7 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
         true => is_later(it.edition()),
         false => !it.is_adopted(latest.adopts_until),
     };
-    // The end of a value for a period stays until a later edition states that value.
-    let is_in_force = |end: &SourceClaim<'_>| {
-        named.iter().any(|cell| {
-            let stated_until = cell.state.stated_by.and_then(|it| it.adopts_until);
-            !end.is_adopted(stated_until) && cell.held().any(|it| it.claim.value == end.claim.value)
-        })
-    };
     let DecidedCell { claims, state, .. } = first;
-    let ends = (claims.iter()).filter(|it| !it.is_marked() && it.claim.is_end());
-    state.ends = (ends.filter(|it| is_in_force(it)).map(|it| it.claim.id)).collect();
     (state.held).retain(|at| is_added_to && claims.get(*at).is_some_and(stays));
     state.repeated.clear();
     state.holder.take_if(|_| !is_added_to);
@@ -383,4 +382,25 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     state.rest_on(Some(latest));
     state.rests_on.push(latest);
     state.is_pruned = true;
+}
+
+/// The end of a value for a period lies in the cell without one, and stays until a later edition
+/// states that value. `cells` have one subject and predicate, and are sorted by period.
+fn keep_ends(cells: &mut [DecidedCell<'_, '_, '_>]) {
+    let split = cells.split_first_mut();
+    let Some((first, named)) = split.filter(|(first, _)| first.period().is_empty()) else {
+        return;
+    };
+    let is_in_force = |end: &&SourceClaim<'_>| {
+        let has_value = |cell: &DecidedCell<'_, '_, '_>| {
+            cell.held().any(|it| it.claim.value == end.claim.value)
+        };
+        let is_later = |cell: &DecidedCell<'_, '_, '_>| {
+            end.is_adopted(cell.state.stated_by.and_then(|it| it.adopts_until))
+        };
+        named.iter().any(|it| has_value(it) && !is_later(it))
+            && !(has_value(first) && is_later(first))
+    };
+    let ends = (first.claims.iter()).filter(|it| !it.is_marked() && it.claim.is_end());
+    first.state.ends = ends.filter(is_in_force).map(|it| it.claim.id).collect();
 }

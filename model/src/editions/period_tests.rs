@@ -201,6 +201,30 @@ fn file() -> impl Strategy<Value = File> {
     })
 }
 
+#[test]
+fn only_an_addition_of_format_version_4_brings_back_a_value_that_periods_had_ended() {
+    for (lists_replaced, expected) in [(false, "added ended"), (true, "added")] {
+        let mut database = Database::default();
+        let steps = [
+            (claim(1, "ended", 1), ClaimRole::Replaces),
+            (row((1, 2), 0, 2), ClaimRole::Replaces),
+            (claim(1, "added", 3), ClaimRole::Adds),
+        ];
+        for (number, (mut claim, role)) in (1..).zip(steps) {
+            let mut edition = edition(number, "towns", number);
+            edition.follows = database.editions.last().map(TableEdition::id);
+            edition.keeping = KeptCells::Listed;
+            edition.lists.replaced = lists_replaced.then(BTreeSet::new);
+            let id = edition.id();
+            claim.meta.set_mark(Some(EditionMark { edition: id, role }));
+            database.claims.push(claim);
+            database.editions.push(edition);
+        }
+        let answer = Vec::from_iter(database.read().answers.swap_remove(0));
+        assert_eq!(answer.join(" "), expected);
+    }
+}
+
 proptest! {
     #[test]
     fn each_year_has_the_values_of_its_latest_file_that_is_not_undone(
