@@ -1,6 +1,7 @@
 //! Erasing a person covers the joined row or names what is left, and no import undoes it silently.
 
-use crate::merge::{edit, read};
+use crate::merge::{edit, read, row};
+use crate::merge_look_ups::merged;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
@@ -144,6 +145,7 @@ fn a_joined_row_is_erased_without_a_strangers_alias_and_no_merge_brings_it_back(
     let said = node.run(&format!("{MERGE} --key cat"));
     assert!(said.contains("--allow-erased"), "{said}");
     assert_eq!(rows_with(&node, "x5001").len(), 1, "{said}");
+    assert!(!read(&node, "merged.crosswalk.csv").contains("not stored"));
 }
 
 #[test]
@@ -179,6 +181,129 @@ fn an_erased_row_stays_out_whichever_file_spells_its_key() {
     assert_eq!(rows_with(&node, "@").len(), 2);
     node.run("merge --allow-erased");
     assert_eq!(rows_with(&node, "Riga").len(), 1);
+}
+
+#[test]
+fn an_erased_row_stays_out_when_other_lines_change_its_subject() {
+    let [names, phones] = [
+        "id,name\nAB1,Ada\nAB2,Bob\n",
+        "id,phone\nab1,secret\nab2,x2\n",
+    ];
+    let twins = "id,name\nAB1,Ada\nAb1,Al\nAB2,Bob\n";
+    for (before, after) in [
+        // Case now matters.
+        (
+            [names, phones],
+            [&*format!("{names}Z9,Zoe\nz9,Zak\n"), phones],
+        ),
+        // The line is repeated.
+        ([names, phones], [names, &format!("{phones}ab1,secret\n")]),
+        // The key is now taken for that of another row.
+        (
+            [twins, &*phones.to_uppercase()],
+            [&twins.replace("AB1,Ada\n", ""), &phones.to_uppercase()],
+        ),
+    ] {
+        let node = merged(&[("a.csv", before[0]), ("b.csv", before[1])], "--on id");
+        node.run("record erase --subject merged://AB1 --yes");
+        node.write("a.csv", after[0]);
+        node.write("b.csv", after[1]);
+        assert!(node.run("merge").contains("--allow-erased"));
+        let stored = node.prints("record export").to_lowercase();
+        assert!(!stored.contains("secret"), "{after:?}");
+        let table = read(&node, "merged.csv");
+        let mut names = ["Bob", "Al", "Zoe", "Zak"].into_iter();
+        assert!(names.all(|it| table.contains(it) == after[0].contains(it)));
+    }
+}
+
+#[test]
+fn an_erased_value_stays_out_when_another_file_changes_the_format_of_its_column() {
+    for (column, cells, others) in [
+        (
+            "phone",
+            "+44 20 7946 0011|+44 20 7946 0022",
+            json!(["+44-20-7946-0022"]),
+        ),
+        ("born", "19800314|19810415", json!(["1981-04-15"])),
+        ("ill", "yes|no", json!([false])),
+        (
+            "illness",
+            "flu; hiv|flu; gout|gout; acne|flu",
+            json!([["flu", "gout"], ["gout", "acne"], ["flu"]]),
+        ),
+    ] {
+        let rows = (1..).zip(["Ada", "Bob", "Cy", "Di"]).zip(cells.split('|'));
+        let rows = rows.map(|((id, name), cell)| format!("{id},{name},{cell}\n"));
+        let first = format!("id,name,{column}\n{}", String::from_iter(rows));
+        let node = merged(
+            &[("a.csv", &first), ("b.csv", "id,city\n1,Riga\n2,Oslo\n")],
+            "--on id",
+        );
+        let answer = node.json(&format!("query merged://1 {column}"));
+        let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", claim.unwrap()));
+        let others = (2..).zip(others.as_array().unwrap());
+        let lines = others.map(|(id, it)| format!("{}\n", json!({"id": id, column: it})));
+        node.write("c.jsonl", &String::from_iter(lines));
+        let said = node.run("merge merged.toml c.jsonl");
+        assert!(
+            said.contains(&format!("erased: merged://1 {column}")),
+            "{said}"
+        );
+        assert_eq!(row(&node, "1"), "1,Ada,,Riga");
+        assert!(
+            !row(&node, "2").contains(",,") && said.contains("Disputed  nothing"),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn an_erased_value_stays_out_once_its_row_has_another_subject() {
+    let phones = "id,phone,city\nab1,secret,Riga\nab2,x2,Oslo\n";
+    let names = "id,name\nAB1,Ada\nAB2,Bob\n";
+    let node = merged(&[("a.csv", names), ("b.csv", phones)], "--on id");
+    let answer = node.json("query merged://AB1 phone");
+    let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", claim.unwrap()));
+    node.write("a.csv", &format!("{names}Z9,Zoe\nz9,Zak\n"));
+    for _ in 0..2 {
+        assert!(node.run("merge").contains("--allow-erased"));
+        assert!(row(&node, "ab1").contains("Riga"));
+        assert!(!node.prints("record export").contains("secret"));
+    }
+}
+
+#[test]
+fn a_crosswalk_quotes_no_erased_value_and_names_no_erased_partner() {
+    let [staff, badges] = [
+        "1,Ada Okafor,Payments,Leeds\n2,Ben Larsen,Search,Oslo\n3,Chen Wei,Media,Perth\n\
+         4,Dana Smith,Identity,Quito\n5,Eva Novak,Mail,Brno\n",
+        "B7,Ada Okafor,Payments,Leeds\nB8,Ben Larsen,Search,Oslo\nB9,Chen Wei,Sales,Perth\n\
+         B10,Dana Jones,Identity,Lima\nB11,Eva Novak,Mail,Brno\n",
+    ]
+    .map(|it| format!("id,name,team,office\n{it}"));
+    let node = merged(&[("a.csv", &staff), ("b.csv", &badges)], "");
+    let crosswalk = read(&node, "merged.crosswalk.csv");
+    assert!(crosswalk.contains("Okafor") && crosswalk.contains("same as merged://a/4"));
+    node.run("record erase --subject merged://a/4 --yes");
+    let answer = node.json("query merged://a/1 name --lens none");
+    for claim in answer["result"]["answers"][0]["candidates"]
+        .as_array()
+        .unwrap()
+    {
+        node.run(&format!(
+            "record erase {} --yes",
+            claim["id"].as_str().unwrap()
+        ));
+    }
+    assert!(!node.run("merge").contains("doubtful"));
+    let crosswalk = read(&node, "merged.crosswalk.csv");
+    assert!(
+        !crosswalk.contains("Okafor") && !crosswalk.contains("a/4"),
+        "{crosswalk}"
+    );
 }
 
 #[test]

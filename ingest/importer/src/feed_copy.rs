@@ -100,7 +100,8 @@ impl FeedCopy {
             (count > 0).then(|| format!("the input names {}{rest}", counted(count, noun)))
         };
         let erased = ". An import erases nothing: run `stemedb record erase ID` here for each line \
-                      with `erased`";
+                      with `erased`. Some of those ids stand for notes of an erasure, and are not \
+                      found";
         let revoked = ", but its records could not be stored in the order of acceptance, so other \
                        claims of such a key may count here than in the original. `stemedb record \
                        export --out FILE` keeps that order";

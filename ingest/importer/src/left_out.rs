@@ -7,17 +7,33 @@ use crate::sign::LineSigner;
 use crate::temporary::no_temporary_file;
 use crate::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use common::failure::CommandFailure;
-use model::record::Subject;
-use std::collections::BTreeMap;
-use std::io;
+use model::Assertion;
+use model::editions::{ClaimArchive, cell_of};
+use model::lens::ClaimValue;
+use model::record::{Object, Subject, Text};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+/// A claim from the buffer, unless that could not be read.
+type ReadBack = Result<HeldClaim, CommandFailure>;
+
 /// For some subjects of a merge, the other subjects under which their rows may have been erased.
-///
-/// A merge can store a looked-up row under each row that refers to it, and its files may spell one
-/// key in several ways. The node knows an erasure only by the subject that the row had then.
 #[derive(Clone, Debug, Default)]
-pub struct OtherNames(pub BTreeMap<String, Vec<String>>);
+pub struct OtherNames {
+    /// The subjects whose erasure, or that of a value there, applies to the row.
+    pub of_rows: BTreeMap<String, Vec<String>>,
+    /// The subjects that may be those of other rows, so that only an erased value there applies.
+    pub of_values: BTreeMap<String, Vec<String>>,
+}
+
+impl OtherNames {
+    pub(super) fn is_empty(&self) -> bool {
+        self.of_rows.is_empty() && self.of_values.is_empty()
+    }
+}
+
+/// Counts the claims of a dry run that must be left out, or some of them.
+type ErasedCount = fn(&ImportReport) -> u64;
 
 /// Signs an import's claims for the node to check, and stores none.
 #[derive(Clone, Copy)]
@@ -27,28 +43,61 @@ pub(super) struct ErasureCheck<'a> {
 }
 
 impl ErasureCheck<'_> {
-    /// Leaves out the changed claims that are erased under another name, and reports them.
-    pub(super) fn leave_out_by(
+    /// Leaves out the changed claims of a merge that were erased in another form, and reports them.
+    pub(super) fn leave_out_other_forms(
         self,
         names: &OtherNames,
         held: &mut HeldClaims,
     ) -> Result<(), CommandFailure> {
-        if !self.sender.client.refuses_erased_subjects() {
-            return Ok(());
+        if self.sender.client.refuses_erased_subjects() {
+            self.leave_out_renamed(&names.of_rows, |it| it.summary.erased, held)?;
+            self.leave_out_renamed(&names.of_values, |it| it.left_out_cells.len() as u64, held)?;
+            self.leave_out_split(held)?;
         }
-        for round in 0..names.0.values().map(Vec::len).max().unwrap_or(0) {
+        Ok(())
+    }
+
+    fn leave_out_renamed(
+        self,
+        names: &BTreeMap<String, Vec<String>>,
+        count: ErasedCount,
+        held: &mut HeldClaims,
+    ) -> Result<(), CommandFailure> {
+        for round in 0..names.values().map(Vec::len).max().unwrap_or(0) {
             let renamed = |mut claim: HeldClaim| {
                 let subject = &mut claim.read.assertion.subject;
-                *subject = Subject::new(names.0.get(subject.as_str())?.get(round)?).ok()?;
+                *subject = Subject::new(names.get(subject.as_str())?.get(round)?).ok()?;
                 Some(claim)
             };
             let mut erased = Vec::new();
-            for batch in batches(held, renamed)? {
-                erased.extend(self.erased_among(&batch?)?);
+            for batch in batches(changed(held)?.filter_map(|it| it.map(renamed).transpose())) {
+                erased.extend(self.erased_among(&batch?, count)?);
             }
             for number in erased {
                 held.set_fate(number, HeldFate::Erased);
             }
+        }
+        Ok(())
+    }
+
+    /// Leaves out the lists that were erased as one text, before their column was split.
+    fn leave_out_split(self, held: &mut HeldClaims) -> Result<(), CommandFailure> {
+        let mut cells = BTreeSet::new();
+        for batch in batches(joined_lists(changed(held)?)) {
+            cells.append(&mut self.dry_run(&batch?)?.left_out_cells);
+        }
+        let mut erased = Vec::new();
+        for claim in changed(held)?.take_while(|_| !cells.is_empty()) {
+            let HeldClaim { read, number, .. } = claim?;
+            let archive = ClaimArchive::of(&read.assertion);
+            let cell = cell_of(archive.claim());
+            if cells.contains(&cell.key()) {
+                lock(self.sender.report).leave_out_value(cell);
+                erased.push(number);
+            }
+        }
+        for number in erased {
+            held.set_fate(number, HeldFate::Erased);
         }
         Ok(())
     }
@@ -59,7 +108,7 @@ impl ErasureCheck<'_> {
         let accompanying = held.count(HeldFate::Accompanying);
         let new = |claim: HeldClaim| (claim.fate != HeldFate::Accompanying).then_some(claim);
         let mut left_out = ImportReport::default();
-        for batch in batches(held, new)? {
+        for batch in batches(changed(held)?.filter_map(|it| it.map(new).transpose())) {
             let batch = batch?;
             let mut trial = self.dry_run(&batch)?;
             if trial.summary.erased < batch.len() as u64 {
@@ -75,17 +124,25 @@ impl ErasureCheck<'_> {
 
     /// Finds the numbers of the `claims` that the node would leave out, and reports those. A dry
     /// run only counts them, so a batch that has some is halved.
-    fn erased_among(self, claims: &[HeldClaim]) -> Result<Vec<usize>, CommandFailure> {
+    fn erased_among(
+        self,
+        claims: &[HeldClaim],
+        count: ErasedCount,
+    ) -> Result<Vec<usize>, CommandFailure> {
         let mut trial = self.dry_run(claims)?;
-        if trial.summary.erased == 0 {
+        if count(&trial) == 0 {
             return Ok(Vec::new());
         }
-        if trial.summary.erased >= claims.len() as u64 {
+        if count(&trial) >= claims.len() as u64 {
             lock(self.sender.report).take_left_out(&mut trial);
             return Ok(claims.iter().map(|it| it.number).collect());
         }
         let (first, second) = claims.split_at(claims.len() / 2);
-        Ok([self.erased_among(first)?, self.erased_among(second)?].concat())
+        Ok([
+            self.erased_among(first, count)?,
+            self.erased_among(second, count)?,
+        ]
+        .concat())
     }
 
     fn dry_run(self, claims: &[HeldClaim]) -> Result<ImportReport, CommandFailure> {
@@ -102,14 +159,45 @@ impl ErasureCheck<'_> {
     }
 }
 
-/// Reads the changed claims that `select` returns, in batches of which none is empty.
-fn batches(
-    held: &mut HeldClaims,
-    select: impl Fn(HeldClaim) -> Option<HeldClaim>,
-) -> Result<impl Iterator<Item = Result<Vec<HeldClaim>, CommandFailure>>, CommandFailure> {
+fn changed(held: &mut HeldClaims) -> Result<impl Iterator<Item = ReadBack>, CommandFailure> {
     let claims = held.read_changed().map_err(no_temporary_file)?;
-    let mut claims = claims.filter_map(move |it| it.map(&select).transpose());
-    let mut next = move || -> io::Result<_> {
+    Ok(claims.map(|it| it.map_err(no_temporary_file)))
+}
+
+/// Yields one claim for each list among `claims`, whose value is a text with all its items.
+fn joined_lists(claims: impl Iterator<Item = ReadBack>) -> impl Iterator<Item = ReadBack> {
+    let mut claims = claims.peekable();
+    let mut next = move || {
+        while let Some(mut list) = claims.next().transpose()? {
+            let first = &list.read.assertion;
+            let is_item = |next: &Assertion| {
+                (&next.subject, &next.predicate, next.validity)
+                    == (&first.subject, &first.predicate, first.validity)
+            };
+            let mut items = vec![ClaimValue::from(&first.object).typed()];
+            while let Some(Ok(item)) =
+                claims.next_if(|it| it.as_ref().is_ok_and(|it| is_item(&it.read.assertion)))
+            {
+                items.push(ClaimValue::from(&item.read.assertion.object).typed());
+                list.bytes += item.bytes;
+            }
+            if items.len() > 1
+                && let Ok(text) = Text::new(items.join(";"))
+            {
+                list.read.assertion.object = Object::Text(text);
+                return Ok(Some(list));
+            }
+        }
+        Ok(None)
+    };
+    std::iter::from_fn(move || next().transpose())
+}
+
+/// Groups `claims` into batches, of which none is empty.
+fn batches(
+    mut claims: impl Iterator<Item = ReadBack>,
+) -> impl Iterator<Item = Result<Vec<HeldClaim>, CommandFailure>> {
+    let mut next = move || {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < BATCH_LINES_MAX
             && bytes < BATCH_BYTES_MAX
@@ -120,7 +208,5 @@ fn batches(
         }
         Ok((!batch.is_empty()).then_some(batch))
     };
-    Ok(std::iter::from_fn(move || {
-        next().map_err(no_temporary_file).transpose()
-    }))
+    std::iter::from_fn(move || next().transpose())
 }

@@ -295,7 +295,7 @@ impl ImportCommand {
             timestamp: self.timestamp,
             is_newest: self.is_newest,
             holds_new_sources: (self.merge.as_ref())
-                .is_some_and(|it| it.has_run_before && !it.other_names.0.is_empty()),
+                .is_some_and(|it| it.has_run_before && !it.other_names.is_empty()),
             now,
         };
         if let Some(merge) = &self.merge {

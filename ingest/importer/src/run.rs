@@ -242,7 +242,7 @@ impl ImportRun<'_> {
             sender: self.sender,
         };
         if let Some(names) = self.other_names {
-            check.leave_out_by(names, held)?;
+            check.leave_out_other_forms(names, held)?;
         }
         let count = held.count_changed();
         if count > 0 && !(is_repeated && check.leaves_out_all(held)?) {

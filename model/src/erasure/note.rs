@@ -13,6 +13,11 @@ use crate::timeline::PERIOD_META_KEY;
 use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, ValidTime, hex};
 use std::fmt;
 
+/// In a value with fewer digits, punctuation may change the meaning.
+const CODE_DIGITS_MIN: usize = 7;
+/// Two longer numbers may be the same `f64`.
+const EXACT_DIGITS_MAX: usize = 15;
+
 /// The beginning of an agent's key, which is too long for anybody to find a second key with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyStart([u8; 12]);
@@ -208,7 +213,7 @@ pub fn claim_note(id: RecordId) -> RecordId {
 
 fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
     let period = claim.meta.get(PERIOD_META_KEY).unwrap_or_default();
-    let value = ClaimValue::from(&claim.object).typed();
+    let value = in_any_format(&ClaimValue::from(&claim.object).typed());
     let mut hasher = blake3::Hasher::new_derive_key("stemedb erased value");
     hasher.update(source);
     for text in [
@@ -221,6 +226,29 @@ fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
         hasher.update(&length.to_le_bytes()).update(text.as_bytes());
     }
     RecordId(*hasher.finalize().as_bytes())
+}
+
+/// What a value has in common with the forms in which an import may store the same cell: a boolean
+/// as a word, a number as text, a day or a phone number with other punctuation, or a list with
+/// another separator.
+fn in_any_format(value: &str) -> String {
+    let item = |text: &str| {
+        let bare = (text.replace("(0)", "")).replace([' ', '\u{a0}', '-', '.', '/', '(', ')'], "");
+        let digits = bare.strip_prefix('+').unwrap_or(&bare);
+        let is_code = digits.len() >= CODE_DIGITS_MIN
+            && digits.bytes().all(|it| it.is_ascii_digit())
+            && text.parse::<f64>().is_err();
+        let text = match text.to_ascii_lowercase().as_str() {
+            "true" | "t" | "yes" | "y" => "1",
+            "false" | "f" | "no" | "n" => "0",
+            _ if is_code => &bare,
+            _ => text,
+        };
+        let number = text.parse().ok().filter(|_| text.len() <= EXACT_DIGITS_MAX);
+        let number = number.filter(|it: &f64| it.is_finite());
+        number.map_or_else(|| text.to_owned(), |it| ClaimValue::Number(it).typed())
+    };
+    Vec::from_iter(value.split([';', '|', ',']).map(str::trim).map(item)).join(";")
 }
 
 /// The hash by which a cluster remembers that `latest` was the last edition of its table when an
@@ -690,5 +718,25 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             ..tombstone
         };
         assert_eq!(ErasureNote::of(&of_a_record), None);
+    }
+}
+
+#[test]
+fn an_erased_value_is_recognised_in_other_formats() {
+    for (one, other, is_same) in [
+        ("+44 (0)20 7946-0011", "+442079460011", true),
+        ("19800314", "1980-03-14", true),
+        ("Yes", "true", true),
+        ("1.50", "1.5", true),
+        ("12345678901234567890", "12345678901234567891", false),
+        ("0", "false", true),
+        ("flu, gout", "flu;gout", true),
+        ("yes", "false", false),
+        ("1234567.5", "123456.75", false),
+        ("-1234567", "1234567", false),
+        ("1-2", "12", false),
+        ("mcbride", "McBride", false),
+    ] {
+        assert_eq!(in_any_format(one) == in_any_format(other), is_same, "{one}");
     }
 }

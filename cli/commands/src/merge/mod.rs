@@ -149,6 +149,9 @@ impl MergeCommand {
         let table_hash = resolved.hash;
         let table = output::write_table(resolved, &plan, &mut matched)?;
         matched.forget_absent_rows(&table.subjects);
+        if published.imports.iter().any(|it| it.summary.erased > 0) {
+            matched.withhold_reasons();
+        }
         let rows = output::write_crosswalk(&plan, &matched, &published, &table)?;
         let kept = correcting.in_force(&known, &matched, &published, &table)?;
         if is_from_elsewhere {

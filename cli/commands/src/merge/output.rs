@@ -148,7 +148,7 @@ pub(super) fn write_crosswalk(
         let counts = matched.write_crosswalk(
             &plan.table_paths(),
             &table.subjects,
-            |it| published.is_erased(it),
+            |it| published.stays_erased(it),
             &mut file,
         )?;
         file.finish().map(|()| counts)

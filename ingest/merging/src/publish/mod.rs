@@ -13,7 +13,7 @@ use crate::aliases::{AliasWriter, NamePair, NameRelation, NameVerdicts, known, m
 use crate::plan::file::PlanFile;
 use crate::profile::cells::{HeldCell, HeldValue, SharedNames};
 use crate::rows::identity::EarlierRows;
-use crate::rows::shared_key::other_spellings;
+use crate::rows::other_names::FormerSubjects;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use api_types::answer::StatementList;
@@ -24,7 +24,7 @@ use importer::report::ImportSummary;
 use importer::units::UnitConverter;
 use importer::{
     ErasedScope, IdentityChoice, ImportCommand, ImportContext, ImportOutput, MergeScope,
-    OtherNames, PruneScope, RowSubjects, SourceImport,
+    PruneScope, RowSubjects, SourceImport,
 };
 use matching::CELLS_MAX;
 use model::record::Subject;
@@ -32,7 +32,7 @@ use model::{AgentId, RecordId, Timestamp};
 use signing::identities::identity_of;
 use signing::key_folder::{KeyFolder, as_read};
 use signing::no_curator;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use stemedb_client::NodeClient;
 
@@ -73,12 +73,19 @@ pub struct PublishedRows {
     pub imports: Vec<SourceImport>,
     /// Whether nothing was imported, since the database had it all.
     pub is_unchanged: bool,
+    /// The erased subjects that the database had again before this run.
+    allowed: BTreeSet<String>,
 }
 
 impl PublishedRows {
     /// Whether a subject was left out because an operator has erased it.
     pub fn is_erased(&self, subject: &str) -> bool {
         self.imports.iter().any(|it| it.erased.contains(subject))
+    }
+
+    /// Whether a subject is erased, and no earlier run was allowed to store it again.
+    pub fn stays_erased(&self, subject: &str) -> bool {
+        self.is_erased(subject) && !self.allowed.contains(subject)
     }
 
     /// Whether the database has taken every line.
@@ -163,7 +170,10 @@ impl MergeHistory<'_> {
         if self.is_stored() {
             tie_rule::sign(plan, &self.prefix, self.target)?;
         }
+        let erased = imports.iter().flat_map(|it| &it.erased);
+        let allowed = erased.filter(|it| known.earlier.0.contains_key(*it));
         let published = PublishedRows {
+            allowed: allowed.cloned().collect(),
             imports,
             is_unchanged,
         };
@@ -201,6 +211,7 @@ impl MergeHistory<'_> {
             .zip(&matched.files);
         let mut imports = Vec::new();
         for (((planned, tables), rows), place) in files.zip(0..) {
+            let former = FormerSubjects::of(rows, &known.earlier);
             let command = ImportCommand {
                 file: plan.resolve(&planned.place.path),
                 timestamp: self.claim_time(place),
@@ -212,7 +223,7 @@ impl MergeHistory<'_> {
                     prefix: plan.plan.settings.prefix.clone(),
                     former_sources: self.former_sources(),
                     subjects: other_subjects(rows),
-                    other_names: other_names(rows, matched, known),
+                    other_names: former.to_check(),
                     has_run_before: self.has_run_before(),
                     as_written: plan.predicates_in_one_unit(),
                 }),
@@ -222,11 +233,7 @@ impl MergeHistory<'_> {
                 ..ImportCommand::default()
             };
             let mut import = tables.import(&command, target.context(), output)?;
-            let subjects = rows.things.iter().flat_map(|it| it.stored_under());
-            let respelled = subjects.filter(|subject| {
-                other_spellings(&matched.files, subject).any(|it| import.erased.contains(&it))
-            });
-            import.erased.extend(Vec::from_iter(respelled.cloned()));
+            import.erased.extend(former.renamed_from(&import.erased));
             // An import with refused lines prunes nothing, so the next one must try again.
             if import.summary.refused == 0 {
                 self.note_pruned();
@@ -293,26 +300,6 @@ fn other_subjects(rows: &SourceRows) -> Vec<RowSubjects> {
         }
     }
     tables
-}
-
-/// Finds the subjects under which the rows of a source may have been erased: that of the row's own
-/// key if it is copied, and those in another file's spelling, unless the database has the subject.
-fn other_names(rows: &SourceRows, matched: &MatchedRows, known: &KnownRows) -> OtherNames {
-    let mut names = BTreeMap::<String, BTreeSet<String>>::new();
-    for thing in &rows.things {
-        for subject in thing.stored_under() {
-            let is_copy = !thing.hosts.is_empty() && thing.key != *subject;
-            let original = is_copy.then_some(&thing.key);
-            let new = std::iter::once(subject).chain(original);
-            let new = new.filter(|it| !known.earlier.0.contains_key(*it));
-            let respelled = new.flat_map(|it| other_spellings(&matched.files, it));
-            for name in original.cloned().into_iter().chain(respelled) {
-                names.entry(subject.clone()).or_default().insert(name);
-            }
-        }
-    }
-    let lists = names.into_iter();
-    OtherNames(lists.map(|(it, all)| (it, Vec::from_iter(all))).collect())
 }
 
 /// Reads the cells that sources state under a prefix, or only those of one `source`.

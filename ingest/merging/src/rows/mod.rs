@@ -10,6 +10,7 @@ mod joins;
 mod key_notes;
 pub(crate) mod key_reading;
 mod looked_up;
+pub(crate) mod other_names;
 mod rare_cells;
 mod references;
 pub(crate) mod shared_key;
@@ -306,10 +307,18 @@ impl MatchedRows {
     /// are the subjects under which the database shows its rows.
     pub fn forget_absent_rows(&mut self, ids: &BTreeSet<String>) {
         let roots = BTreeSet::from_iter(ids.iter().map(|it| self.groups.root(it)));
-        let are_present =
-            |pair: &[String; 2]| pair.iter().all(|it| roots.contains(self.groups.root(it)));
-        self.doubtful_ids.retain(are_present);
-        self.parted.retain(are_present);
+        let is_present = |subject: &String| roots.contains(self.groups.root(subject));
+        self.doubtful_ids.retain(|it| it.iter().all(is_present));
+        self.parted.retain(|it| it.iter().all(is_present));
+        (self.doubtful).retain(|it| is_present(&it.from) && is_present(&it.to));
+        self.outcome.doubtful = self.doubtful.len() as u64;
+    }
+
+    /// Forgets why rows were matched. The reasons quote the files, and name other rows.
+    pub fn withhold_reasons(&mut self) {
+        for pair in self.joins.iter_mut().chain(&mut self.look_ups) {
+            "no reason is given while a file has erased data".clone_into(&mut pair.reason);
+        }
     }
 
     /// The number of rows that are stored again in each of several rows that look them up.

@@ -1,7 +1,6 @@
 //! Joins the rows of files that share a key: compares keys by value, and looks up a row for each of
 //! the rows that repeat its key in another file.
 
-use super::copies::original_key;
 use super::identity::{EarlierRows, SubjectChooser};
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
 use super::{KnownRows, key_reading};
@@ -12,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys that repeat in more than one of this many rows identify no rows, but refer to something.
 const ROWS_PER_REPEAT: usize = 5;
+
+/// The most spellings of one key that are checked against erasures, each with a request.
+const OTHER_KEYS_MAX: usize = 32;
 
 /// Whether keys that differ only in case are one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,15 +52,19 @@ pub(super) fn unify_spellings(
     let cases =
         keyed.map(|file| KeyCase::of(file.things.iter().map(|it| it.key.as_str()), settings));
     let case = cases.max().unwrap_or(KeyCase::Ignored);
-    let key_value = |key: &str| case.value_of(key);
-    let value_of = |key: &str| {
+    let value_by = |case: KeyCase, key: &str| {
         let key = key.strip_prefix(prefix).unwrap_or(key);
         match is_composite {
             // Three numbers of three columns are no date.
-            true => Vec::from_iter(key.split('/').map(key_value)).join("/"),
-            false => key_value(key),
+            true => Vec::from_iter(key.split('/').map(|it| case.value_of(it))).join("/"),
+            false => case.value_of(key),
         }
     };
+    let value_of = |key: &str| value_by(case, key);
+    note_other_keys(files, |key| match case {
+        KeyCase::Matters => value_by(KeyCase::Ignored, key),
+        KeyCase::Ignored | KeyCase::OfOlderPlans => value_of(key),
+    });
     let is_own = |subject: &str| {
         let mut own = files.iter().filter(|it| !it.shares_subjects);
         own.any(|it| subject.starts_with(&it.prefix))
@@ -100,28 +106,36 @@ pub(super) fn unify_spellings(
             kept.insert(written, before.to_owned());
         }
     }
-    for file in files.iter_mut().filter(|it| it.shares_subjects) {
-        for thing in &mut file.things {
-            let spelling = spellings.get(&value_of(&thing.key));
-            if let Some(key) = spelling.filter(|it| **it != thing.key) {
-                file.own_spellings.insert(key.clone(), thing.key.clone());
-                thing.respell(key);
-            }
+    let keyed = files.iter_mut().filter(|it| it.shares_subjects);
+    for thing in keyed.flat_map(|it| &mut it.things) {
+        if let Some(key) = spellings.get(&value_of(&thing.key)) {
+            thing.respell(key);
         }
     }
     kept
 }
 
-/// Yields what `subject` would be with the other spellings that the `files` have for its key.
-pub(crate) fn other_spellings<'f>(
-    files: &'f [SourceRows],
-    subject: &'f str,
-) -> impl Iterator<Item = String> + 'f {
-    files.iter().filter_map(move |file| {
-        let keys = [subject, original_key(without_number(subject))];
-        let (key, own) = (keys.iter()).find_map(|it| file.own_spellings.get_key_value(*it))?;
-        Some(subject.replacen(key, own, 1))
-    })
+/// Gives each thing the keys of other files that have the value of its own. Any of them may have
+/// been its subject in an earlier run.
+fn note_other_keys(files: &mut [SourceRows], value_of: impl Fn(&str) -> String) {
+    let keyed = files.iter().filter(|it| it.shares_subjects);
+    let mut alike = BTreeMap::<String, Vec<&String>>::new();
+    for key in BTreeSet::from_iter(keyed.flat_map(|it| &it.things).map(|it| &it.key)) {
+        alike.entry(value_of(key)).or_default().push(key);
+    }
+    let groups = alike.into_values().filter(|it| it.len() > 1);
+    let groups = Vec::from_iter(groups.map(|it| BTreeSet::from_iter(it.into_iter().cloned())));
+    let by_key = (groups.iter()).flat_map(|group| group.iter().map(move |key| (key, group)));
+    let by_key = BTreeMap::from_iter(by_key);
+    for file in files.iter_mut().filter(|it| it.shares_subjects) {
+        let own = file.things.iter().filter(|it| by_key.contains_key(&it.key));
+        let own = BTreeSet::from_iter(own.map(|it| it.key.clone()));
+        for thing in &mut file.things {
+            let alike = by_key.get(&thing.key).copied().into_iter().flatten();
+            let others = alike.filter(|it| !own.contains(*it)).take(OTHER_KEYS_MAX);
+            thing.other_keys = others.cloned().collect();
+        }
+    }
 }
 
 /// Finds the rows that the last run joined by a key in another case, and that now have a subject

@@ -35,8 +35,6 @@ pub(crate) struct SourceRows {
     pub(crate) date_order: Option<DateOrder>,
     /// Says how the days in the keys are read, if the file does not show that.
     pub(crate) day_note: Option<String>,
-    /// The file's own spelling of each key for which the merge uses another.
-    pub(crate) own_spellings: BTreeMap<String, String>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
     /// Whether the keys are the numbers of the rows, and so say nothing about a row.
@@ -70,6 +68,8 @@ pub(crate) struct SourceThing {
     pub(crate) written_key: String,
     /// `written_key`, in the spelling that all files use for that key.
     pub(crate) key: String,
+    /// The spellings that only other files have for the key, in whichever case.
+    pub(crate) other_keys: Vec<String>,
     /// The subject that the thing gets if no earlier edition had it: its key, with a number if
     /// another thing has that key too.
     pub(crate) first_subject: String,
@@ -136,7 +136,6 @@ impl SourceRows {
             planned_order: mapping.date_order,
             date_order: None,
             day_note: None,
-            own_spellings: BTreeMap::new(),
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
             has_row_numbers: file.place.row_numbers,
             has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),
@@ -192,6 +191,7 @@ impl SourceThing {
     fn of(RowContent { key, cells }: RowContent) -> Self {
         Self {
             written_key: key.clone(),
+            other_keys: Vec::new(),
             first_subject: key.clone(),
             subject: key.clone(),
             key,
