@@ -328,6 +328,20 @@ fn a_row_that_moved_to_the_sources_other_table_outlasts_the_prune_of_the_first()
 }
 
 #[test]
+fn an_undo_decides_anew_which_table_a_prune_finds_a_row_in() {
+    let [staff, guests] = ["--edition-of staff", "--edition-of guests"];
+    for (earlier, later, expected) in [(staff, guests, "ada,a"), (guests, staff, "ada,a bob,b")] {
+        let node = NodeFolder::start();
+        import(&node, "ada,a", staff);
+        import(&node, "bob,b", earlier);
+        import(&node, "bob,wrong", later);
+        import(&node, "ada,a", "--edition-of staff --prune");
+        node.run("import --undo staff-3");
+        assert_eq!(table(&node), expected);
+    }
+}
+
+#[test]
 fn a_file_with_other_rows_and_another_name_prunes_no_table() {
     let node = NodeFolder::start();
     prune(&node, "north", "ada,a bob,b cy,c");

@@ -378,6 +378,53 @@ fn an_end_lasts_until_a_file_has_its_value_again() {
 }
 
 #[test]
+fn an_undated_value_returns_once_only_an_addition_has_the_period_that_ended_it() {
+    let node = NodeFolder::start();
+    import(&node, "ada,undated", "");
+    import(&node, "ada,dated bob,b", "--period 2019");
+    import(&node, "ada,dated bob,c", "--period 2019 --add");
+    assert_eq!(phones_by_year(&node), "dated - -");
+    node.run("import --undo staff-2");
+    assert!(phones_by_year(&node).ends_with("undated undated"));
+}
+
+#[test]
+fn a_kept_claim_of_an_unlinked_key_still_ends_a_value_for_another_period() {
+    let node = NodeFolder::start();
+    import(&node, "ada,old", "--period 2019");
+    node.run("identity join Shop --key-dir second");
+    let listed = node.json("identity list --key-dir second");
+    let second = listed["keys"][0]["agent_id"].as_str().unwrap();
+    node.run(&format!("identity link {second} --key Shop"));
+    import(
+        &node,
+        "ada,new bob,b",
+        "--period 2019-2021 --key-dir second",
+    );
+    import(&node, "ada,new bob,c", "--period 2019-2021");
+    node.run(&format!("identity unlink {second} --key Shop"));
+    let counts = || {
+        let reply = node.json("query p://ada phone --lens none --valid-at 2019-06-01");
+        let candidates = reply["result"]["answers"][0]["candidates"].to_string();
+        candidates.contains("\"old\"")
+    };
+    assert!(!counts());
+    node.run("import --undo staff-3");
+    assert!(counts());
+}
+
+#[test]
+fn an_addition_for_a_period_leaves_the_end_of_another_value() {
+    let node = NodeFolder::start();
+    import(&node, "ada,ended", "--period 2019-2021");
+    node.run("record value end p://ada phone ended --period 2020 --key Shop");
+    import(&node, "ada,added", "--period 2019-2021 --add");
+    let phones = |year| table_with(&node, &format!("--valid-at {year}-06-01"));
+    assert!(phones(2019).contains("ended") && phones(2019).contains("added"));
+    assert_eq!(phones(2021), "ada,2019-2021,added");
+}
+
+#[test]
 fn an_undated_file_leaves_the_end_of_another_value_of_its_list() {
     let node = NodeFolder::start();
     node.add_curator();

@@ -7,10 +7,8 @@
 
 use super::erased::leave_gaps;
 use super::holders::{CellClaims, CellState};
-use super::ranks::{StatementRank, rank};
-use super::{
-    ClaimRole, Confirmation, EditionId, EditionLineage, EditionMark, SourceClaim, SourceEditions,
-};
+use super::ranks::{StatementRank, move_ends, rank};
+use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, SourceNotes};
 use crate::lens::{Cardinality, ExclusionReason, NO_TEXT, StoredClaim, clamped};
 use crate::record::{EditionDating, Validity};
@@ -78,6 +76,9 @@ pub(super) struct DecidedCell<'c, 's, 'a> {
     /// The editions that replaced the cell's claims, and whose own are missing, ascending.
     pub missing: Vec<EditionId>,
     pub state: CellState<'s>,
+    /// The latest edition of format version 4 that has added a held claim. Such an addition undid
+    /// what a series or a period had ended, and stored answers must stay as they were.
+    pub old_addition: Option<EditionId>,
 }
 
 impl<'s> SourceEditions<'s> {
@@ -104,6 +105,7 @@ impl<'s> SourceEditions<'s> {
             let since = &mut question.effects.since;
             *since = completed.chain(stated).fold(*since, Stamp::max);
         }
+        move_ends(&cells, &ranks, question.claims);
         leave_gaps(&cells, &ranks, question);
     }
 
@@ -135,9 +137,14 @@ impl<'s> SourceEditions<'s> {
         let cells = own.chunk_by(|one, next| one.cell == next.cell);
         let mut cells = Vec::from_iter(cells.map(|claims| {
             let missing = self.missing_in(claims);
+            let state = self.state_of(CellClaims::new(claims, &missing, self.lineage));
+            let held = state.held.iter().filter_map(|at| claims.get(*at));
+            let adding = held.filter(|it| it.is_added());
+            let adding = adding.filter_map(|it| self.lineage.find(it.edition()?));
             DecidedCell {
                 claims,
-                state: self.state_of(CellClaims::new(claims, &missing, self.lineage)),
+                old_addition: adding.filter(|it| !it.restates).map(|it| it.id).max(),
+                state,
                 missing,
             }
         }));
@@ -145,7 +152,7 @@ impl<'s> SourceEditions<'s> {
             (it.claims.first()).map(|it| (it.cell.subject, it.cell.predicate))
         };
         for named in cells.chunk_by_mut(|one, next| name(one) == name(next)) {
-            end_claims_without_period(named, self.lineage);
+            end_claims_without_period(named);
             keep_ends(named);
         }
         cells
@@ -218,7 +225,8 @@ impl<'s> SourceEditions<'s> {
         let period = |it: &SourceClaim<'_>| (it.claim.validity.from(), it.claim.validity.to());
         let mut outdating = BTreeMap::new();
         let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
-        for held in cell.held().filter(|it| replaces && it.claim.is_active()) {
+        let stored = cell.held().filter(|it| it.erased.is_none());
+        for held in stored.filter(|it| replaces && it.claim.is_active()) {
             let time = clamped(rank.timestamp_of(held), held.claim.received_at);
             let earliest = outdating.entry(period(held)).or_insert(time);
             *earliest = time.min(*earliest);
@@ -348,11 +356,13 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
 
 /// An edition that answers a question by named periods replaces the source's earlier answer
 /// without one. `cells` have one subject and predicate, and are sorted by period.
-fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>], lineage: &EditionLineage) {
+fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
     let Some((first, named)) = cells.split_first_mut() else {
         return;
     };
-    let stating = named.iter().filter_map(|it| it.state.stated_by);
+    let stating = named
+        .iter()
+        .filter_map(|cell| (cell.state.stated_by).filter(|it| Some(it.id) > cell.old_addition));
     let latest = stating.max_by_key(|it| it.id);
     let is_unnamed = first.claims.iter().any(|it| it.cell.period.is_empty());
     let Some(latest) = latest.filter(|_| is_unnamed) else {
@@ -361,12 +371,8 @@ fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>], lineage: &Ed
     let is_later = |id: Option<EditionId>| id >= Some(latest.id);
     let stated_by = first.state.stated_by.map(|it| it.id);
     let is_added_to = first.has_additions() && is_later(first.holder_id());
-    // Before format version 5 an addition did bring the answer back, and stored answers stay.
-    let is_back = first.held().any(|own| {
-        let edition = own.edition().and_then(|it| lineage.find(it));
-        own.is_added() && is_later(own.edition()) && edition.is_some_and(|it| !it.restates)
-    });
-    if is_later(stated_by) || is_back || (is_later(first.holder_id()) && !is_added_to) {
+    if is_later(stated_by.max(first.old_addition)) || (is_later(first.holder_id()) && !is_added_to)
+    {
         return;
     }
     // A later addition stays, and brings back nothing that was ended before it.

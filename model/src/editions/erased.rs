@@ -5,6 +5,7 @@
 //! with it. All that depends on which editions are in force, so it is decided anew for each read.
 
 use super::effects::DecidedCell;
+use super::lineage::CompleteEdition;
 use super::ranks::StatementRank;
 use super::{ClaimRole, EditedQuestion, EditionMark, SourceClaim, SourceEditions};
 use crate::erasure::{ClaimGap, ClaimShape};
@@ -72,22 +73,24 @@ impl<'s> SourceEditions<'s> {
             };
             // In a cell without a name, the claim may have had any period.
             if !previous.cell.period.is_empty() || !shape.validity.is_bounded() {
-                let made_up = [previous.claim.id.0, complete.edition.import.0].concat();
-                let made_up = RecordId(*blake3::hash(&made_up).as_bytes());
-                missing.push(previous.reshaped(shape, made_up, complete.completed_at));
+                let id = made_up_id(&previous.claim.id.0, complete);
+                missing.push(previous.reshaped(shape, id, complete.completed_at));
             }
         }
         missing
     }
 
-    /// The erased claims whose shapes are noted for the subjects and predicates of `own`.
+    /// The erased and the barred claims whose shapes are known, on the subjects and predicates of
+    /// `own`.
     fn noted_beside<'a>(&self, own: &[SourceClaim<'a>]) -> Vec<SourceClaim<'a>>
     where
         's: 'a,
     {
         let lineage = self.lineage;
         let noted = &lineage.notes.claims;
-        let asked = own.iter().take_while(|_| !noted.is_empty());
+        let asked = own
+            .iter()
+            .take_while(|_| !noted.is_empty() || !self.barred_claims.is_empty());
         let questions = asked.map(|it| ((it.cell.subject, it.cell.predicate), it));
         let mut erased = Vec::new();
         for model in BTreeMap::from_iter(questions).into_values() {
@@ -95,24 +98,46 @@ impl<'s> SourceEditions<'s> {
                 period: NO_TEXT,
                 ..model.cell
             };
-            for (shape, (note, since)) in noted.get(&question.key()).into_iter().flatten() {
-                let edition = shape.mark.edition;
-                if lineage.import(edition).is_none() || lineage.barred(edition).is_some() {
-                    continue;
-                }
-                let period = lineage.period_of(shape).or_else(|| {
+            let key = question.key();
+            let shapes = noted.get(&key).into_iter().flatten();
+            let shapes = shapes
+                .map(|(shape, note)| (*shape, *note))
+                .filter(|(it, _)| {
+                    lineage.import(it.mark.edition).is_some()
+                        && lineage.barred(it.mark.edition).is_none()
+                });
+            let barred = self.barred_claims.iter().filter(|(it, _)| *it == key);
+            let barred = barred.zip(0_u64..).filter_map(|((_, shape), number)| {
+                let complete = lineage.find(shape.mark.edition)?;
+                let id = made_up_id(&[key.0, number.to_le_bytes()].concat(), complete);
+                let timestamp = clamped(shape.timestamp, complete.completed_at);
+                Some((
+                    ClaimShape {
+                        timestamp,
+                        ..*shape
+                    },
+                    (id, complete.completed_at),
+                ))
+            });
+            for (shape, (note, since)) in shapes.chain(barred) {
+                let period = lineage.period_of(&shape).or_else(|| {
                     let mut names = own.iter().map(|it| it.cell.period).chain([NO_TEXT]);
                     names.find(|it| ClaimShape::period_hash(it) == shape.period)
                 });
                 let period = period.unwrap_or(UNKNOWN_PERIOD);
                 erased.push(SourceClaim {
                     cell: ClaimCell { period, ..question },
-                    ..model.reshaped(*shape, *note, *since)
+                    ..model.reshaped(shape, note, since)
                 });
             }
         }
         erased
     }
+}
+
+/// An id for a claim of `edition` that no note stands for.
+fn made_up_id(seed: &[u8], edition: &CompleteEdition) -> RecordId {
+    RecordId(*blake3::hash(&[seed, &edition.edition.import.0].concat()).as_bytes())
 }
 
 impl SourceClaim<'_> {

@@ -44,9 +44,9 @@ pub struct SourceEditions<'s> {
     /// Given an `Import` record and the source record that its edition names, returns the
     /// retraction in force of either.
     pub withdrawal: &'s mut dyn FnMut(RecordId, Option<RecordId>) -> Option<RecordId>,
-    /// The cells of the question in which [barred](EditionLineage::barred) editions have claims
-    /// that replace earlier ones.
-    pub barred_cells: Vec<(CellKey, EditionId)>,
+    /// The claims on the question by which [barred](EditionLineage::barred) editions have replaced
+    /// earlier ones, each with the key of its cell without a period.
+    pub barred_claims: Vec<(CellKey, ClaimShape)>,
     /// The cardinality of the question's predicate.
     pub cardinality: Cardinality,
 }
@@ -214,8 +214,6 @@ impl<'s> SourceEditions<'s> {
             return Vec::new();
         };
         let mut missing = self.lineage.replacing(*cell);
-        let barred = self.barred_cells.iter().filter(|(it, _)| *it == cell.key());
-        missing.extend(barred.map(|(_, id)| *id));
         missing
             .retain(|id| (claims.binary_search_by_key(&Some(*id), SourceClaim::edition)).is_err());
         missing.sort_unstable();
@@ -225,7 +223,8 @@ impl<'s> SourceEditions<'s> {
 
     /// Whether an edition that signed `own` in a cell decides it, unless a later one does.
     pub(super) fn stands(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
-        let is_barred = own.is_empty() && self.lineage.barred(id).is_some();
+        let is_missing = own.iter().all(|it| it.erased.is_some());
+        let is_barred = is_missing && self.lineage.barred(id).is_some();
         own.iter().any(|it| it.is_relied_on)
             || (!is_barred && self.undo_of(id).is_none() && !self.is_withdrawn(id, own))
     }
@@ -346,6 +345,7 @@ impl<'s> SourceEditions<'s> {
         let listed = stating.find(|it| range.contains(it.id) && self.is_in_force(it));
         let scoped = self.scoped_keeper(cell, range).map(|(it, _)| it);
         let signed = signer.flatten().and_then(|id| self.lineage.find(id));
+        let signed = signed.filter(|it| self.is_in_force(it));
         (signed.into_iter().chain(listed).chain(scoped)).max_by_key(|it| it.id)
     }
 
@@ -406,7 +406,7 @@ impl<'s> SourceEditions<'s> {
         latest
     }
 
-    /// An edition in force that prunes the cell.
+    /// An edition in force that prunes the cell, which the edition before `range` had stated.
     fn pruner(
         &mut self,
         cell: CellClaims<'_, 's, '_>,
@@ -414,8 +414,19 @@ impl<'s> SourceEditions<'s> {
     ) -> Option<&'s CompleteEdition> {
         let listing = cell.listing(CellList::Ended);
         let listed = (listing.filter(|it| range.contains(it.id))).find(|it| self.is_in_force(it));
-        let groups = self.lineage.scopes(cell.claims.first()?.cell);
-        let groups = groups.filter(|(effect, _)| *effect != ScopeEffect::Keeps);
+        let lineage = self.lineage;
+        let is_of_other_table = |group: &[usize]| {
+            let stating = range.after.and_then(|id| lineage.find(id));
+            let pruning = group.first().and_then(|at| lineage.complete().get(*at));
+            (stating.zip(pruning))
+                .is_some_and(|(it, other)| it.edition.table != other.edition.table)
+        };
+        let groups = lineage.scopes(cell.claims.first()?.cell);
+        let groups = groups.filter(|(effect, group)| match effect {
+            ScopeEffect::Keeps => false,
+            ScopeEffect::PrunesOwn => !is_of_other_table(group),
+            ScopeEffect::Prunes | ScopeEffect::PrunesPrefix => true,
+        });
         let scoped = groups.filter_map(|(_, group)| self.latest_of(group, range));
         scoped.chain(listed).max_by_key(|it| it.id)
     }

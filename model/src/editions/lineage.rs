@@ -48,7 +48,7 @@ pub struct EditionLineage {
     erased_unlisted: Vec<usize>,
     /// What the cluster remembers of the source's erased records.
     pub notes: SourceNotes,
-    /// The editions' period names by their hashes, if any note has the shape of a claim.
+    /// The editions' period names by their hashes, if a claim may be known only by its shape.
     period_names: BTreeMap<[u8; 4], String>,
     /// Whether one of `editions` does not count.
     has_barred: bool,
@@ -95,6 +95,9 @@ pub(super) enum CellList {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ScopeEffect {
     Keeps,
+    /// The editions prune the cells that their own table stated last. Before format version 5 they
+    /// could not say so.
+    PrunesOwn,
     Prunes,
     /// The editions prune all predicates and periods.
     PrunesPrefix,
@@ -261,7 +264,7 @@ impl EditionLineage {
             let period = match group.effect {
                 ScopeEffect::PrunesPrefix => "",
                 _ if group.predicates.contains(cell.predicate) => cell.period,
-                ScopeEffect::Keeps | ScopeEffect::Prunes => return None,
+                ScopeEffect::Keeps | ScopeEffect::PrunesOwn | ScopeEffect::Prunes => return None,
             };
             Some((group.effect, group.by_period.get(period)?.as_slice()))
         })
@@ -340,7 +343,7 @@ impl EditionLineage {
         let editions = self
             .editions
             .iter()
-            .take_while(|_| !self.notes.claims.is_empty());
+            .take_while(|_| self.has_barred || !self.notes.claims.is_empty());
         let names = BTreeSet::from_iter(editions.flat_map(|it| &it.edition.lists.periods));
         let hashed = names
             .into_iter()
@@ -367,6 +370,9 @@ impl EditionLineage {
             let keeps = (edition.keeping == KeptCells::Scope).then_some(ScopeEffect::Keeps);
             let prunes = match edition.pruning {
                 PrunedCells::Listed => None,
+                PrunedCells::Scope if edition.lists.replaced.is_some() => {
+                    Some(ScopeEffect::PrunesOwn)
+                }
                 PrunedCells::Scope => Some(ScopeEffect::Prunes),
                 PrunedCells::Prefixes => Some(ScopeEffect::PrunesPrefix),
             };

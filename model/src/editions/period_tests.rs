@@ -67,7 +67,7 @@ impl Database {
         });
         let mut editions = SourceEditions {
             lineage: &EditionLineage::new(std::iter::empty(), parts.collect(), self.notes.clone()),
-            barred_cells: Vec::new(),
+            barred_claims: Vec::new(),
             cardinality: Cardinality::default(),
             withdrawal: &mut |import, _| self.undone.get(&import).copied(),
         };
@@ -202,26 +202,43 @@ fn file() -> impl Strategy<Value = File> {
 }
 
 #[test]
-fn only_an_addition_of_format_version_4_brings_back_a_value_that_periods_had_ended() {
-    for (lists_replaced, expected) in [(false, "added ended"), (true, "added")] {
-        let mut database = Database::default();
-        let steps = [
-            (claim(1, "ended", 1), ClaimRole::Replaces),
-            (row((1, 2), 0, 2), ClaimRole::Replaces),
-            (claim(1, "added", 3), ClaimRole::Adds),
-        ];
-        for (number, (mut claim, role)) in (1..).zip(steps) {
-            let mut edition = edition(number, "towns", number);
-            edition.follows = database.editions.last().map(TableEdition::id);
-            edition.keeping = KeptCells::Listed;
-            edition.lists.replaced = lists_replaced.then(BTreeSet::new);
-            let id = edition.id();
-            claim.meta.set_mark(Some(EditionMark { edition: id, role }));
-            database.claims.push(claim);
-            database.editions.push(edition);
-        }
-        let answer = Vec::from_iter(database.read().answers.swap_remove(0));
-        assert_eq!(answer.join(" "), expected);
+fn only_an_addition_of_format_version_4_brings_back_what_had_been_ended() {
+    use ClaimRole::{Adds, Replaces};
+    let ended = || (vec![claim(1, "ended", 1)], Replaces);
+    let for_period = |value, role| (vec![row((1, 2), value, 2)], role);
+    let added = || (vec![claim(1, "added", 3)], Adds);
+    let series = (vec![claim(1, "ended", 1), claim(1, "last", 2)], Replaces);
+    for (files, expected) in [
+        (
+            vec![ended(), for_period(0, Replaces), added()],
+            ["added ended", "added"],
+        ),
+        (
+            vec![ended(), for_period(0, Replaces), for_period(1, Adds)],
+            ["ended", ""],
+        ),
+        (vec![series, added()], ["added ended last", "added last"]),
+    ] {
+        let answers = [false, true].map(|lists_replaced| {
+            let mut database = Database::default();
+            for (number, (claims, role)) in (1..).zip(files.clone()) {
+                let mut edition = edition(number + 2, "towns", number);
+                edition.follows = database.editions.last().map(TableEdition::id);
+                edition.keeping = KeptCells::Listed;
+                edition.lists.replaced = lists_replaced.then(BTreeSet::new);
+                if claims.len() > 1 {
+                    edition.dating = EditionDating::PerClaim;
+                }
+                for mut claim in claims {
+                    let edition = edition.id();
+                    claim.meta.set_mark(Some(EditionMark { edition, role }));
+                    database.claims.push(claim);
+                }
+                database.editions.push(edition);
+            }
+            Vec::from_iter(database.read().answers.swap_remove(0)).join(" ")
+        });
+        assert_eq!(answers, expected);
     }
 }
 

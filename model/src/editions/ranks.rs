@@ -30,7 +30,8 @@ impl StatementRank {
     /// Ranks the held claims of a cell as if it overlapped no other.
     fn of(cell: &DecidedCell<'_, '_, '_>) -> Self {
         let holder = cell.state.holder;
-        let is_series = cell.state.stated_by.is_some_and(has_own_dates);
+        let is_series =
+            cell.state.stated_by.is_some_and(has_own_dates) && cell.old_addition.is_none();
         let rows = cell.held().chain(cell.repeated());
         let rows = rows.filter(|it| is_series && it.is_marked() && !it.is_added());
         let accepted = cell.held().map(|it| it.claim.received_at);
@@ -108,6 +109,32 @@ pub(super) fn rank(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<StatementRank> {
         }
     }
     ranks
+}
+
+/// Keeps the ends of values for periods after those values, where an addition has moved them up.
+pub(super) fn move_ends(
+    cells: &[DecidedCell<'_, '_, '_>],
+    ranks: &[StatementRank],
+    claims: &mut [StoredClaim<'_>],
+) {
+    let ends = cells.iter().flat_map(|cell| {
+        let others = cell.others().take_while(|_| !cell.state.ends.is_empty());
+        others.filter(|it| cell.state.ends.contains(&it.claim.id))
+    });
+    for end in ends {
+        let added_to = cells.iter().zip(ranks).filter(|(it, _)| it.has_additions());
+        for (cell, rank) in added_to {
+            let ended = (cell.held())
+                .find(|it| it.claim.value == end.claim.value && it.signed < end.signed);
+            let after = ended.and_then(|it| Timestamp::from_ms(rank.timestamp_of(it).ms() + 1));
+            if let Some((claim, after)) = claims.get_mut(end.at).zip(after)
+                && claim.timestamp < after
+            {
+                claim.timestamp = after;
+                claim.restated_at = rank.stated_at;
+            }
+        }
+    }
 }
 
 /// A cell that overlaps another, with its rank so far.

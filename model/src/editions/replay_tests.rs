@@ -123,7 +123,7 @@ impl Database {
         parts.sort_by_key(|it| it.received_at);
         read(&mut SourceEditions {
             lineage: &EditionLineage::new(std::iter::empty(), parts, Default::default()),
-            barred_cells: Vec::new(),
+            barred_claims: Vec::new(),
             cardinality: Cardinality::default(),
             withdrawal: &mut |import, _| self.undone.get(&import).copied(),
         })
@@ -254,10 +254,12 @@ impl Database {
 /// The table after `files`, computed without editions.
 fn replayed<'f>(files: impl Iterator<Item = &'f File>) -> Table {
     let mut table = Table::new();
+    let mut stated_by = BTreeMap::new();
     for file in files {
         let is_pruned = |place: &Place| file.prunes && file.cells.keys().any(|it| it.1 == place.1);
-        table.retain(|place, _| !is_pruned(place));
+        table.retain(|place, _| !is_pruned(place) || stated_by[place] != file.table);
         for (place, values) in &file.cells {
+            stated_by.insert(*place, file.table);
             table.insert(
                 *place,
                 (values.iter().map(u8::to_string).collect(), file.date),

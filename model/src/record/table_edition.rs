@@ -107,7 +107,8 @@ crate::named_enum! {
     pub enum PrunedCells {
         /// Only in [`EditionLists::ended`].
         Listed = "listed",
-        /// Also in the edition's scope.
+        /// Also in the edition's scope. If it lists the cells that it replaces, it spares those
+        /// that another table stated last.
         Scope = "scope",
         /// Also under the edition's prefixes, for any predicate and period.
         Prefixes = "prefixes",

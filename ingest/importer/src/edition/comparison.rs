@@ -577,7 +577,8 @@ impl ComparedFile {
             return Ok(false);
         }
         if known.cell.other_table && self.options.prune != Some(PruneScope::All) {
-            source.spares_other_tables |= is_in_extent;
+            // From format version 5 on, a node spares them by itself, also after an undo.
+            source.spares_other_tables |= is_in_extent && !self.options.lists_replaced;
             self.summary.of_other_tables += u64::from(is_in_extent);
             return Ok(false);
         }

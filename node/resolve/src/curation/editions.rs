@@ -9,12 +9,12 @@ pub(crate) use crate::curation::edition_cache::{ALL_IMPORTS, EditionCache};
 use crate::error::ContextError;
 use model::basis::DecisionBasis;
 use model::editions::{
-    ClaimRole, ConfirmableClaim, EditedQuestion, EditionEffects, EditionId, EditionLineage,
-    EditionMark, KnownEdition, SourceClaim, SourceEditions, cell_of,
+    ClaimRole, ConfirmableClaim, EditedQuestion, EditionEffects, EditionLineage, EditionMark,
+    KnownEdition, SourceClaim, SourceEditions, cell_of,
 };
-use model::erasure::ErasureNotes;
+use model::erasure::{ClaimShape, ErasureNotes};
 use model::lens::{AuthorStanding, Cardinality, ExclusionReason, LensFeature, StoredClaim};
-use model::record::{ArchivedAssertion, CellKey, Subject};
+use model::record::{ArchivedAssertion, CellKey, ClaimCell, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl EditionLookup {
                 {
                     self.find_relied_on(view, author, &known, own)?;
                     self.with(view, author, |editions| {
-                        editions.barred_cells = barred_cells(lineage, archives());
+                        editions.barred_claims = barred_claims(lineage, archives());
                         editions.apply(own, question);
                     })?;
                 }
@@ -155,7 +155,7 @@ impl EditionLookup {
         let result = read(&mut SourceEditions {
             lineage: &editions.lineage,
             withdrawal: &mut withdrawal,
-            barred_cells: Vec::new(),
+            barred_claims: Vec::new(),
             cardinality: Cardinality::default(),
         });
         failure.map_or(Ok(result), Err)
@@ -445,20 +445,30 @@ pub(crate) fn by_source<'c, 'a>(
     groups.filter_map(move |own| Some((source(own.first()?)?.into(), own)))
 }
 
-/// The cells in which the barred editions of a lineage have replaced claims, among those on a
-/// question.
-fn barred_cells<'a>(
+/// Describes the claims by which the barred editions of a lineage have replaced others, among those
+/// on a question. Claims that differ only in their values are described once.
+fn barred_claims<'a>(
     lineage: &EditionLineage,
     claims: impl Iterator<Item = &'a ArchivedAssertion>,
-) -> Vec<(CellKey, EditionId)> {
+) -> Vec<(CellKey, ClaimShape)> {
     let replacing = |claim: &ArchivedAssertion| {
         let mark = EditionMark::of(claim).filter(|it| it.role == ClaimRole::Replaces)?;
-        let signers = lineage.barred(mark.edition)?.authors.as_slice();
+        let edition = lineage.barred(mark.edition)?;
+        let signers = edition.authors.as_slice();
         let mut authors = claim.authors.as_slice().iter().map(AgentId::from);
-        (authors.all(|it| signers.contains(&it))).then(|| (cell_of(claim).key(), mark.edition))
+        let cell = cell_of(claim);
+        let shape = ClaimShape {
+            mark,
+            period: ClaimShape::period_hash(cell.period),
+            validity: (&claim.validity).into(),
+            timestamp: (&claim.timestamp).into(),
+            replaces: true,
+        };
+        let question = ClaimCell { period: "", ..cell }.key();
+        (authors.all(|it| signers.contains(&it))).then_some((question, shape))
     };
     let claims = claims.take_while(|_| lineage.has_barred());
-    claims.filter_map(replacing).collect()
+    Vec::from_iter(BTreeSet::from_iter(claims.filter_map(replacing)))
 }
 
 /// The standing of a record by `signers` that was accepted `at` that time, for the source `author`.
