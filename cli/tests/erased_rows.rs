@@ -276,6 +276,23 @@ fn an_erased_value_stays_out_once_its_row_has_another_subject() {
 }
 
 #[test]
+fn an_erased_number_or_date_stays_out_when_another_line_makes_its_column_text() {
+    let people = "id,born,dose\n1,14.03.1980,1.50\n2,15.04.1981,2.25\n3,16.05.1982,3.75\n";
+    let node = merged(
+        &[("a.csv", people), ("b.csv", "id,city\n1,Riga\n")],
+        "--on id",
+    );
+    for column in ["born", "dose"] {
+        let answer = node.json(&format!("query merged://1 {column}"));
+        let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", claim.unwrap()));
+    }
+    node.write("a.csv", &format!("{people}4,00000000,007\n"));
+    assert!(node.run("merge").contains("left out 2 records"));
+    assert_eq!(row(&node, "1"), "1,,,Riga");
+}
+
+#[test]
 fn a_crosswalk_quotes_no_erased_value_and_names_no_erased_partner() {
     let [staff, badges] = [
         "1,Ada Okafor,Payments,Leeds\n2,Ben Larsen,Search,Oslo\n3,Chen Wei,Media,Perth\n\

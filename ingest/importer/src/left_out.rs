@@ -10,7 +10,7 @@ use common::failure::CommandFailure;
 use model::Assertion;
 use model::editions::{ClaimArchive, cell_of};
 use model::lens::ClaimValue;
-use model::record::{Object, Subject, Text};
+use model::record::{FiniteNumber, Object, Subject, Text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -49,33 +49,44 @@ impl ErasureCheck<'_> {
         names: &OtherNames,
         held: &mut HeldClaims,
     ) -> Result<(), CommandFailure> {
-        if self.sender.client.refuses_erased_subjects() {
-            self.leave_out_renamed(&names.of_rows, |it| it.summary.erased, held)?;
-            self.leave_out_renamed(&names.of_values, |it| it.left_out_cells.len() as u64, held)?;
-            self.leave_out_split(held)?;
+        if !self.sender.client.refuses_erased_subjects() {
+            return Ok(());
         }
-        Ok(())
+        let any: ErasedCount = |it| it.summary.erased;
+        let values: ErasedCount = |it| it.left_out_cells.len() as u64;
+        for (names, count) in [(&names.of_rows, any), (&names.of_values, values)] {
+            for round in 0..names.values().map(Vec::len).max().unwrap_or(0) {
+                self.leave_out_as(held, count, |claim| {
+                    let name = names.get(claim.subject.as_str())?.get(round)?;
+                    let subject = Subject::new(name).ok()?;
+                    Some(Assertion { subject, ..claim })
+                })?;
+            }
+        }
+        self.leave_out_as(held, values, |claim| {
+            let object = parsed(&claim.object)?;
+            Some(Assertion { object, ..claim })
+        })?;
+        self.leave_out_split(held)
     }
 
-    fn leave_out_renamed(
+    /// Leaves out the changed claims whose other `form`, if they have one, is erased.
+    fn leave_out_as(
         self,
-        names: &BTreeMap<String, Vec<String>>,
-        count: ErasedCount,
         held: &mut HeldClaims,
+        count: ErasedCount,
+        form: impl Fn(Assertion) -> Option<Assertion>,
     ) -> Result<(), CommandFailure> {
-        for round in 0..names.values().map(Vec::len).max().unwrap_or(0) {
-            let renamed = |mut claim: HeldClaim| {
-                let subject = &mut claim.read.assertion.subject;
-                *subject = Subject::new(names.get(subject.as_str())?.get(round)?).ok()?;
-                Some(claim)
-            };
-            let mut erased = Vec::new();
-            for batch in batches(changed(held)?.filter_map(|it| it.map(renamed).transpose())) {
-                erased.extend(self.erased_among(&batch?, count)?);
-            }
-            for number in erased {
-                held.set_fate(number, HeldFate::Erased);
-            }
+        let in_form = |mut claim: HeldClaim| {
+            claim.read.assertion = form(claim.read.assertion)?;
+            Some(claim)
+        };
+        let mut erased = Vec::new();
+        for batch in batches(changed(held)?.filter_map(|it| it.map(in_form).transpose())) {
+            erased.extend(self.erased_among(&batch?, count)?);
+        }
+        for number in erased {
+            held.set_fate(number, HeldFate::Erased);
         }
         Ok(())
     }
@@ -162,6 +173,18 @@ impl ErasureCheck<'_> {
 fn changed(held: &mut HeldClaims) -> Result<impl Iterator<Item = ReadBack>, CommandFailure> {
     let claims = held.read_changed().map_err(no_temporary_file)?;
     Ok(claims.map(|it| it.map_err(no_temporary_file)))
+}
+
+/// The number or date that a text was stored as, before its column became one of texts.
+fn parsed(object: &Object) -> Option<Object> {
+    let Object::Text(text) = object else {
+        return None;
+    };
+    let value = intake::parsed_text(text.as_str())?;
+    match value.as_str() {
+        Some(date) => Text::new(date).ok().map(Object::Text),
+        None => FiniteNumber::new(value.as_f64()?).map(Object::Number),
+    }
 }
 
 /// Yields one claim for each list among `claims`, whose value is a text with all its items.

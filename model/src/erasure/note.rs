@@ -15,8 +15,6 @@ use std::fmt;
 
 /// In a value with fewer digits, punctuation may change the meaning.
 const CODE_DIGITS_MIN: usize = 7;
-/// Two longer numbers may be the same `f64`.
-const EXACT_DIGITS_MAX: usize = 15;
 
 /// The beginning of an agent's key, which is too long for anybody to find a second key with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -229,26 +227,29 @@ fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
 }
 
 /// What a value has in common with the forms in which an import may store the same cell: a boolean
-/// as a word, a number as text, a day or a phone number with other punctuation, or a list with
-/// another separator.
+/// as a word, a day or a phone number with other punctuation, or a list with another separator.
 fn in_any_format(value: &str) -> String {
-    let item = |text: &str| {
-        let bare = (text.replace("(0)", "")).replace([' ', '\u{a0}', '-', '.', '/', '(', ')'], "");
-        let digits = bare.strip_prefix('+').unwrap_or(&bare);
-        let is_code = digits.len() >= CODE_DIGITS_MIN
-            && digits.bytes().all(|it| it.is_ascii_digit())
-            && text.parse::<f64>().is_err();
-        let text = match text.to_ascii_lowercase().as_str() {
-            "true" | "t" | "yes" | "y" => "1",
-            "false" | "f" | "no" | "n" => "0",
-            _ if is_code => &bare,
-            _ => text,
-        };
-        let number = text.parse().ok().filter(|_| text.len() <= EXACT_DIGITS_MAX);
-        let number = number.filter(|it: &f64| it.is_finite());
-        number.map_or_else(|| text.to_owned(), |it| ClaimValue::Number(it).typed())
+    let item = |text: &str| match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "yes" | "y" => "1".to_owned(),
+        "false" | "f" | "no" | "n" => "0".to_owned(),
+        _ => digits_of_code(text).unwrap_or_else(|| text.to_owned()),
     };
     Vec::from_iter(value.split([';', '|', ',']).map(str::trim).map(item)).join(";")
+}
+
+/// The digits of a day or a phone number. `None` if the punctuation may have a meaning, as in
+/// `10.0.0.12` or `2020-1-11`.
+fn digits_of_code(text: &str) -> Option<String> {
+    let number = text.strip_prefix('+').map(|it| it.replace("(0)", ""));
+    let groups = number.as_deref().unwrap_or(text);
+    let groups = groups.split([' ', '\u{a0}', '-', '/', '(', ')']);
+    let groups = Vec::from_iter(groups.filter(|it| !it.is_empty()));
+    let digits = groups.concat();
+    let is_code = digits.len() >= CODE_DIGITS_MIN
+        && digits.bytes().all(|it| it.is_ascii_digit())
+        && !text.starts_with('-')
+        && (number.is_some() || groups.iter().skip(1).all(|it| it.len() > 1));
+    is_code.then_some(digits)
 }
 
 /// The hash by which a cluster remembers that `latest` was the last edition of its table when an
@@ -727,8 +728,11 @@ fn an_erased_value_is_recognised_in_other_formats() {
         ("+44 (0)20 7946-0011", "+442079460011", true),
         ("19800314", "1980-03-14", true),
         ("Yes", "true", true),
-        ("1.50", "1.5", true),
-        ("12345678901234567890", "12345678901234567891", false),
+        ("(020) 7946 0011", "02079460011", true),
+        ("192.168.1.11", "192.168.11.1", false),
+        ("51.5074 -0.1278", "51.5074 0.1278", false),
+        ("2020-1-11", "2020-11-1", false),
+        ("007", "7", false),
         ("0", "false", true),
         ("flu, gout", "flu;gout", true),
         ("yes", "false", false),
