@@ -392,6 +392,11 @@ fn an_undated_value_returns_once_only_an_addition_has_the_period_that_ended_it()
 fn a_kept_claim_of_an_unlinked_key_still_ends_a_value_for_another_period() {
     let node = NodeFolder::start();
     import(&node, "ada,old", "--period 2019");
+    let listed = node.json("identity list");
+    let of_source = format!(
+        "--agent {}",
+        listed["keys"][0]["agent_id"].as_str().unwrap()
+    );
     node.run("identity join Shop --key-dir second");
     let listed = node.json("identity list --key-dir second");
     let second = listed["keys"][0]["agent_id"].as_str().unwrap();
@@ -403,14 +408,33 @@ fn a_kept_claim_of_an_unlinked_key_still_ends_a_value_for_another_period() {
     );
     import(&node, "ada,new bob,c", "--period 2019-2021");
     node.run(&format!("identity unlink {second} --key Shop"));
-    let counts = || {
-        let reply = node.json("query p://ada phone --lens none --valid-at 2019-06-01");
+    let counts = |filter: &str| {
+        let query = "query p://ada phone --lens none --valid-at 2019-06-01";
+        let reply = node.json(format!("{query} {filter}").trim_end());
         let candidates = reply["result"]["answers"][0]["candidates"].to_string();
         candidates.contains("\"old\"")
     };
-    assert!(!counts());
+    assert!(!counts("") && !counts(&of_source));
     node.run("import --undo staff-3");
-    assert!(counts());
+    assert!(counts("") && counts(&of_source));
+}
+
+#[test]
+fn adding_a_stored_value_for_a_period_brings_it_back_from_behind_an_undated_one_or_an_end() {
+    for is_ended in [false, true] {
+        let node = NodeFolder::start();
+        import(&node, "ada,first bob,b", "--period 2019-2021");
+        match is_ended {
+            true => node.run("record value end p://ada phone first --period 2020 --key Shop"),
+            false => import(&node, "ada,undated", ""),
+        };
+        assert!(!phones_by_year(&node).ends_with("first"));
+        for created in ["1 created", "0 created"] {
+            let said = import(&node, "ada,first", "--period 2019-2021 --add");
+            assert!(said.contains(created), "{said}");
+            assert_eq!(phones_by_year(&node), "first first first");
+        }
+    }
 }
 
 #[test]

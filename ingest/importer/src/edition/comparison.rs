@@ -461,9 +461,21 @@ impl ComparedFile {
         let first_known = of_question.find(|(_, it)| !it.is_vacated());
         let was_answered = first_known.is_some();
         let is_foreign = first_known.is_some_and(|(_, it)| it.cell.other_table);
+        // An addition lends its claims no time, so only a new claim for a period can outrank an
+        // undated value or an end.
+        let undated = known.get(&(first.agent, first.predicate, ""));
+        let may_be_hidden = self.options.add
+            && undated.is_some_and(|it| it.cell.claims > 0 || it.cell.loose_until.is_some());
         let cells = claims.chunk_by(|one, next| one.period == next.period);
         let cells = Vec::from_iter(cells.filter_map(|cell| {
-            let known = known.remove(&(first.agent, first.predicate, cell.first()?.period));
+            let period = cell.first()?.period;
+            let mut known = known.remove(&(first.agent, first.predicate, period));
+            if let Some(known) = known
+                .as_mut()
+                .filter(|_| may_be_hidden && !period.is_empty())
+            {
+                known.stored.digest = None;
+            }
             let verdict = known.map(|it| it.judge(cell, keeping));
             Some((
                 cell,

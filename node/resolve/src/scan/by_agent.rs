@@ -26,8 +26,12 @@ pub(super) fn claims_of_agent(
         standing,
         ..
     } = sweep;
-    // The index lists claims by key, so the claims of several keys are read with all others.
-    let Some(agent) = (request.agent).filter(|it| !standing.identities.is_linked(*it)) else {
+    // The index lists claims by key, so the claims of several keys are read with all others. Those
+    // of a former key still end the claims that they replaced.
+    let identities = &standing.identities;
+    let has_one_key =
+        |it: &AgentId| !identities.is_linked(*it) && identities.former_keys(*it).is_empty();
+    let Some(agent) = request.agent.filter(has_one_key) else {
         return Ok(None);
     };
     let own =
