@@ -226,8 +226,8 @@ fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
     RecordId(*hasher.finalize().as_bytes())
 }
 
-/// What a value has in common with the forms in which an import may store the same cell: a boolean
-/// as a word, a day or a phone number with other punctuation, or a list with another separator.
+/// Rewrites a value so that its formats have one hash: a boolean word becomes 1 or 0, a day or a
+/// phone number becomes its digits, and a list gets `;` between its items.
 fn in_any_format(value: &str) -> String {
     let item = |text: &str| match text.to_ascii_lowercase().as_str() {
         "true" | "t" | "yes" | "y" => "1".to_owned(),

@@ -15,11 +15,11 @@ type SubjectNames = BTreeMap<String, BTreeSet<String>>;
 /// The other subjects of one source's rows.
 #[derive(Debug, Default)]
 pub(crate) struct FormerSubjects {
-    /// Those that a row which the database lacks may have had.
+    /// The subjects that a row may have had, if the database lacks its present subject.
     of_new_rows: SubjectNames,
-    /// The one that a row's key gives as its file has it, and those of the rows that it copies.
+    /// The subject that a row's own spelling of its key gives, and the subjects of rows it copies.
     written: SubjectNames,
-    /// Those that a stored row may have had, unless they were another's.
+    /// The subjects that a stored row may have had. They may also have been those of other rows.
     of_stored_rows: SubjectNames,
 }
 
