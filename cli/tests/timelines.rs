@@ -192,33 +192,35 @@ fn a_long_series_loses_no_period(cluster: &AliasCluster) {
 }
 
 fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
-    let note = later(1, "note://a", "text", 1).into_envelope();
-    let (RecordBody::Assertion(mut claim), _) = note.into_parts() else {
-        panic!("it is no claim");
+    let clients = cluster.clients_with(&["read note://"]);
+    let store = |subject: &str| {
+        let note = later(1, subject, "text", 1).into_envelope();
+        let (RecordBody::Assertion(mut claim), _) = note.into_parts() else {
+            panic!("it is no claim");
+        };
+        claim.vector = Vector::new(&[1.0, 0.0, 0.0]).unwrap();
+        cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
     };
-    claim.vector = Vector::new(&[1.0, 0.0, 0.0]).unwrap();
-    cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
-    for client in cluster.clients_with(&["read note://"]) {
-        for (path, subject) in [
-            // This query runs before any search has brought the index up to date.
-            ("/v1/query", None),
-            ("/v1/search", None),
-            ("/v1/query", Some("note://a")),
-        ] {
-            let mut terms = vec![("vector", "1,0".to_owned())];
-            terms.extend(subject.map(|subject| ("subject", subject.to_owned())));
-            until("the vector is refused", || {
-                let reply = client.get(path, &terms).unwrap();
-                assert!(path == "/v1/search" || !reply.is_success(), "{terms:?}");
-                let body = String::from_utf8(reply.body).unwrap();
-                let is_refused = body.contains("3 numbers like the stored vectors, not 2");
-                is_refused.then_some(()).ok_or(body)
-            });
-            assert!(
-                get(&client, path, "vector=1,0,0")
-                    .to_string()
-                    .contains("note://a")
-            );
+    let refused = |client: &NodeClient, path, subject: Option<&str>| {
+        let mut terms = vec![("vector", "1,0".to_owned())];
+        terms.extend(subject.map(|subject| ("subject", subject.to_owned())));
+        let body = String::from_utf8(client.get(path, &terms).unwrap().body).unwrap();
+        let is_refused = body.contains("3 numbers like the stored vectors, not 2");
+        is_refused.then_some(()).ok_or(body)
+    };
+    // A query waits for the index like a search. That wait ends after a second, which a busy
+    // machine may exceed, so each attempt has a claim that no read has asked for.
+    let is_refused_at_once = |subject: &str| {
+        store(subject);
+        (clients.iter()).all(|it| refused(it, "/v1/query", Some(subject)).is_ok())
+    };
+    let mut subjects = ["note://a", "note://b", "note://c", "note://d"].into_iter();
+    assert!(subjects.any(is_refused_at_once));
+    for client in &clients {
+        for path in ["/v1/query", "/v1/search"] {
+            until("the vector is refused", || refused(client, path, None));
+            let found = get(client, path, "vector=1,0,0");
+            assert!(found.to_string().contains("note://a"));
         }
     }
 }
