@@ -543,6 +543,11 @@ fn a_file_under_a_narrower_prefix_prunes_the_rest_of_its_table_only_if_that_is_n
     let told = publish(french, "--prune --edition-of towns");
     assert!(told.contains("1 gone"), "{told}");
     assert_eq!(winner(&node, "t://de/Cove people"), Value::Null);
+    assert!(!told.contains("warning"), "{told}");
+
+    publish(&["it/Elm"], "--edition-of parts");
+    let told = publish(&["es/Fir"], "--prune --edition-of parts");
+    assert!(told.contains("had others, under t://it/"), "{told}");
 }
 
 #[test]

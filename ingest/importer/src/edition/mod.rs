@@ -35,7 +35,7 @@ use model::lens::ClaimValue;
 use model::record::{ClaimCell, Edition, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 
 /// Fetching one page of stored statements costs about as much as sending this many claims.
@@ -297,24 +297,34 @@ impl FileEdition {
             return;
         };
         let heads = (self.sources.keys()).filter_map(|it| shares.get(*it)?.head(table));
-        let wider = heads.map(|it| it.widest_prefix.as_str()).filter(|it| {
+        let earlier = heads.flat_map(|it| it.prefixes.iter().chain([&it.widest_prefix]));
+        let earlier = BTreeSet::from_iter(earlier.map(String::as_str));
+        let widest = earlier.iter().copied().find(|it| {
             let is_separated = it.is_empty() || it.ends_with(Edition::SEPARATORS);
             is_separated && it.len() < prefix.len() && prefix.starts_with(it)
         });
-        let Some(widest) = wider.min() else {
-            return;
-        };
-        if self.options.table.is_some() {
-            self.prefix = Some(widest.to_owned());
-        } else if self.options.prune.is_some()
-            && let Some(progress) = &self.progress
-        {
-            progress.warn(&harmless(&format!(
+        let covered = widest.unwrap_or(prefix);
+        let warning = match widest {
+            Some(_) if self.options.table.is_none() => Some(format!(
                 "the file has only subjects under {prefix}, so nothing else is pruned, although \
                  earlier editions of the table had other subjects. If the file is the whole table, \
                  add --edition-of {}",
                 shell_word(table)
-            )));
+            )),
+            _ => (earlier.iter().find(|it| !it.starts_with(covered))).map(|other| {
+                format!(
+                    "only subjects under {covered} are pruned, although the table's last edition \
+                     had others, under {other}. If those rows must go, undo their imports"
+                )
+            }),
+        };
+        if let Some((progress, warning)) = self.progress.as_ref().zip(warning)
+            && self.options.prune.is_some()
+        {
+            progress.warn(&harmless(&warning));
+        }
+        if self.options.table.is_some() {
+            self.prefix = Some(covered.to_owned());
         }
     }
 
