@@ -225,6 +225,11 @@ fn an_erased_value_stays_out_when_another_file_changes_the_format_of_its_column(
             "+44 20 7946 0011|+44 20 7946 0022",
             json!(["+44-20-7946-0022"]),
         ),
+        (
+            "phone",
+            "+33.1.23.45.67.89|+33.1.23.45.67.80",
+            json!(["+33 1 23 45 67 80"]),
+        ),
         ("born", "19800314|19810415", json!(["1981-04-15"])),
         ("ill", "yes|no", json!([false])),
         (
@@ -290,6 +295,79 @@ fn an_erased_number_or_date_stays_out_when_another_line_makes_its_column_text() 
     node.write("a.csv", &format!("{people}4,00000000,007\n"));
     assert!(node.run("merge").contains("left out 2 records"));
     assert_eq!(row(&node, "1"), "1,,,Riga");
+}
+
+/// Imports `cell` as Ada's value with the `first` flags, and erases its claim. Returns what is
+/// stored after an import of `next_cell` with the `next` flags.
+fn imported_after_erasure([cell, first]: [&str; 2], [next_cell, next]: [&str; 2]) -> Value {
+    let node = NodeFolder::start();
+    let import = |cell, flags| {
+        node.write("p.tsv", &format!("id\tv\nada\t{cell}\n"));
+        node.run(format!("import p.tsv --subject p://{{id}} --header 1 {flags}").trim())
+    };
+    import(cell, first);
+    let winner = || node.json("query p://ada v")["result"]["answers"][0]["winner"].clone();
+    node.run(&format!(
+        "record erase {} --yes",
+        winner()["id"].as_str().unwrap()
+    ));
+    let said = import(next_cell, next);
+    let is_left_out = said.contains("erased: p://ada v");
+    assert_eq!(
+        is_left_out,
+        !node.prints("record export").contains("p://ada"),
+        "{said}"
+    );
+    match is_left_out {
+        true => Value::Null,
+        false => winner()["object"]["value"].clone(),
+    }
+}
+
+#[test]
+fn an_erased_cell_stays_out_in_a_column_of_another_type() {
+    let text = "--type v=text";
+    for (cell, flags) in [
+        ("7", ""),
+        ("1.50", ""),
+        ("1,250", "--decimal comma"),
+        ("3/4/2026", "--date-order mdy"),
+        ("2.4mg", "--type v=number"),
+        ("5", "--scale v=1000"),
+    ] {
+        let [typed, as_text] = [[cell, flags], [cell, text]];
+        assert_eq!(
+            imported_after_erasure(as_text, typed),
+            Value::Null,
+            "{cell}"
+        );
+        if !flags.contains("scale") {
+            assert_eq!(
+                imported_after_erasure(typed, as_text),
+                Value::Null,
+                "{cell}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_correction_that_only_looks_like_the_erased_value_is_stored() {
+    let text = "--type v=text";
+    for (erased, correction) in [
+        (["3.1", text], "3.10"),
+        (["0", ""], "F"),
+        (["7", ""], "007"),
+        (["20192020", ""], "2019-2020"),
+        (["51 -1234567", text], "51 1234567"),
+        (["442079460011", text], "+442079460011"),
+        (["Paris", text], "Paris, Texas"),
+    ] {
+        assert_eq!(
+            imported_after_erasure(erased, [correction, text]),
+            correction
+        );
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Types of writes: requests, receipts and errors.
 
 use crate::access::QuotaExceeded;
+use api_types::ErasedMatch;
 use api_types::admin::{AckLevel, AckScope};
 use api_types::answer::Receipt;
 use model::record::Subject;
@@ -14,8 +15,8 @@ pub struct SubmitTerms {
     pub ack: AckLevel,
     /// Verify and look up, but store nothing.
     pub dry_run: bool,
-    /// Whether to refuse records about subjects that an operator has erased, except retractions.
-    pub refuses_erased_subjects: bool,
+    /// Whether to refuse records about what an operator has erased, and how values are compared.
+    pub refuses_erased: Option<ErasedMatch>,
 }
 
 /// The receipt for an accepted envelope.

@@ -15,7 +15,7 @@ use crate::settings::ApiSettings;
 use api_types::export::ExportNotice;
 use api_types::json::{is_cell_line, parse_cell, parse_envelope};
 use api_types::write_tokens::JoinedTokens;
-use api_types::{ERASED_HEADER, ERASED_REFUSE, ORDER_HEADER, ORDER_LINES};
+use api_types::{ERASED_HEADER, ErasedMatch, ORDER_HEADER, ORDER_LINES};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -53,6 +53,8 @@ const FREE_ROW_BYTES: usize = 2_048;
 /// `stemedb-order: lines`, records are accepted in the order of their lines, which is slower. With
 /// `stemedb-erased-subjects: refuse`, records about a subject that an operator has erased are
 /// refused, except retractions: their `code` is `erased_subject`, and their `detail` the subject.
+/// So are claims of a value that was erased in their cell, with the code `erased`.
+/// `refuse-same-type` does not take a text for the number or boolean that is printed like it.
 #[utoipa::path(
     post, path = "/v1/records", tag = "write",
     params(UploadQuery),
@@ -84,13 +86,18 @@ pub(crate) async fn records(
     let terms = SubmitTerms {
         ack: super::write::ack(&parameters)?,
         dry_run,
-        refuses_erased_subjects: has_header(&headers, ERASED_HEADER, ERASED_REFUSE)?,
+        refuses_erased: one_of(
+            &headers,
+            ERASED_HEADER,
+            &ErasedMatch::ALL,
+            ErasedMatch::as_str,
+        )?,
     };
     body::check_media_type(&headers, NDJSON)?;
     app.database()?.must_write()?;
-    let batches_max = match has_header(&headers, ORDER_HEADER, ORDER_LINES)? {
-        true => 1,
-        false => app.settings.batches_in_flight_max.max(1),
+    let batches_max = match one_of(&headers, ORDER_HEADER, &[ORDER_LINES], |it| it)? {
+        Some(_) => 1,
+        None => app.settings.batches_in_flight_max.max(1),
     };
     let batches = stream::unfold(
         BodyLines::new(app.clone(), BodyPieces::of(&headers, body)?),
@@ -113,15 +120,22 @@ pub(crate) async fn records(
     Ok(([(header::CONTENT_TYPE, media_type)], answer).into_response())
 }
 
-/// Whether the request has the header `name`, of which `value` is the only valid value.
-fn has_header(headers: &HeaderMap, name: &'static str, value: &str) -> Result<bool, RequestFault> {
-    match headers.get(name) {
-        Some(found) if found != value => {
-            let refusal = InputRefusal::new(RefusalCode::UnknownValue, name, format!("`{value}`"));
-            Err(RequestFault::Parameter(refusal))
-        }
-        found => Ok(found.is_some()),
-    }
+/// Reads the header `name`, whose value must be the `word` of one of the `choices`.
+fn one_of<T: Copy>(
+    headers: &HeaderMap,
+    name: &'static str,
+    choices: &[T],
+    word: fn(T) -> &'static str,
+) -> Result<Option<T>, RequestFault> {
+    let read = |found: &HeaderValue| {
+        let chosen = choices.iter().copied().find(|it| found == word(*it));
+        chosen.ok_or_else(|| {
+            let words = Vec::from_iter(choices.iter().map(|it| format!("`{}`", word(*it))));
+            let refusal = InputRefusal::new(RefusalCode::UnknownValue, name, words.join(" or "));
+            RequestFault::Parameter(refusal)
+        })
+    };
+    headers.get(name).map(read).transpose()
 }
 
 /// Lines that are submitted together, each with its number and its envelope or error. An empty

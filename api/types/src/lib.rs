@@ -46,12 +46,34 @@ pub const ORDER_HEADER: &str = "stemedb-order";
 /// The only value of [`ORDER_HEADER`].
 pub const ORDER_LINES: &str = "lines";
 
-/// Request header of a bulk write. With the value [`ERASED_REFUSE`], the node refuses records about
-/// subjects that an operator has erased, except retractions.
+/// Request header of a bulk write, whose value is an [`ErasedMatch`]. The node refuses claims of
+/// erased values, and records about subjects that an operator has erased, except retractions.
 pub const ERASED_HEADER: &str = "stemedb-erased-subjects";
 
-/// The only value of [`ERASED_HEADER`].
+/// The usual value of [`ERASED_HEADER`].
 pub const ERASED_REFUSE: &str = "refuse";
+
+/// Which claims [`ERASED_HEADER`] takes for an erased value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErasedMatch {
+    /// Those whose value is printed like it, as the text `7` is like the number.
+    AnyType,
+    /// Those that also have its type. Nodes of releases before format version 5 refuse this.
+    SameType,
+}
+
+impl ErasedMatch {
+    /// All values of the header.
+    pub const ALL: [Self; 2] = [Self::AnyType, Self::SameType];
+
+    /// The value of the header.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::AnyType => ERASED_REFUSE,
+            Self::SameType => "refuse-same-type",
+        }
+    }
+}
 
 /// The error code of a record that was refused because of [`ERASED_HEADER`].
 pub const ERASED_SUBJECT_CODE: &str = "erased_subject";

@@ -119,7 +119,7 @@ fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> 
             RefusalCode::OutOfRange,
             format!("at most {LINE_BYTES_MAX} bytes"),
         )),
-        InputLine::Bytes(bytes) => match claim::parse(&bytes) {
+        InputLine::Bytes(bytes) | InputLine::Cell(bytes, _) => match claim::parse(&bytes) {
             Ok(ImportLine::Unsigned(claim)) => Ok(*claim),
             Ok(
                 ImportLine::Envelope

@@ -8,7 +8,7 @@ use common::failure::CommandFailure;
 use flate2::bufread::MultiGzDecoder;
 use host::stop::StopRequest;
 use host::text_input::without_mark;
-use intake::{RenamedPredicate, RowRefusal, Table, TableError, TableLayout};
+use intake::{RenamedPredicate, RowRefusal, Table, TableError, TableLayout, WrittenCell};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::fs::{File, Metadata};
@@ -60,6 +60,8 @@ pub type InputProgress = (Arc<AtomicU64>, Option<u64>);
 pub enum InputLine {
     /// The line's bytes, without the line ending.
     Bytes(Vec<u8>),
+    /// The claim of a table's cell as such a line, and how the table has written its value.
+    Cell(Vec<u8>, WrittenCell),
     /// The line is longer than [`LINE_BYTES_MAX`].
     TooLong,
     /// A table row that could not be converted to claims.

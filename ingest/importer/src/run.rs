@@ -17,6 +17,7 @@ use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::export::{ExportCheck, ExportFault, ExportNotice};
 use common::failure::CommandFailure;
 use common::text::{grouped, harmless};
+use intake::WrittenCell;
 use model::editions::ClaimRole;
 use model::{InputRefusal, RefusalCode};
 use std::io;
@@ -104,7 +105,7 @@ impl ImportRun<'_> {
                 };
             };
             let notice = match &content {
-                InputLine::Bytes(text) => check.read(text).transpose(),
+                InputLine::Bytes(text) | InputLine::Cell(text, _) => check.read(text).transpose(),
                 InputLine::TooLong | InputLine::Refused(_) => check.read(b"").transpose(),
             };
             if notice.is_none() {
@@ -241,9 +242,7 @@ impl ImportRun<'_> {
             signer: &self.signer,
             sender: self.sender,
         };
-        if let Some(names) = self.other_names {
-            check.leave_out_other_forms(names, held)?;
-        }
+        check.leave_out_other_forms(self.other_names.unwrap_or(&OtherNames::default()), held)?;
         let count = held.count_changed();
         if count > 0 && !(is_repeated && check.leaves_out_all(held)?) {
             self.progress.sink.begin_count(Some(count));
@@ -421,13 +420,15 @@ impl ImportRun<'_> {
     ) -> Result<usize, CommandFailure> {
         self.lines += 1;
         let mut bytes = Vec::new();
+        let mut prepare = |text: Vec<u8>, written| {
+            let length = text.len();
+            bytes = text;
+            let payloads = self.signer.prepare(line, &mut bytes, written);
+            payloads.map(|payloads| (payloads, length))
+        };
         let prepared = match content {
-            InputLine::Bytes(text) => {
-                let length = text.len();
-                bytes = text;
-                let payloads = self.signer.prepare(line, &mut bytes);
-                payloads.map(|payloads| (payloads, length))
-            }
+            InputLine::Bytes(text) => prepare(text, WrittenCell::default()),
+            InputLine::Cell(text, written) => prepare(text, written),
             InputLine::Refused(refusal) => {
                 lock(self.sender.report).refuse(RefusedLine::of_row(line, refusal));
                 return Ok(0);

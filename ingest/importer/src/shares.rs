@@ -28,6 +28,8 @@ pub(crate) struct ImportShares {
     client: NodeClient,
     /// Whether the cluster stores editions. If not, no share has an `Import` record.
     pub takes_editions: bool,
+    /// False if the cluster has erased no imported value.
+    pub may_have_erased_values: bool,
     stem: String,
     name: String,
     file: String,
@@ -79,6 +81,7 @@ impl ImportShares {
         Ok(Self {
             client: client.clone(),
             takes_editions: next.takes_editions,
+            may_have_erased_values: next.may_have_erased_values,
             stem,
             name: next.name,
             file,

@@ -16,6 +16,7 @@ use super::units::UnitConverter;
 use api_types::answer::{IdentitySource, TraceShape};
 use common::failure::CommandFailure;
 use common::progress::SharedProgress;
+use intake::WrittenCell;
 use model::editions::{ClaimRole, EditionMark};
 use model::record::SourceClass;
 use model::{AgentId, Assertion, InputRefusal, RecordId, Timestamp};
@@ -82,6 +83,7 @@ pub(super) struct ReadClaim {
     /// The claim. Its timestamp is the date from the input, or else `UNDATED`.
     pub assertion: Assertion,
     pub is_dated: bool,
+    pub written: WrittenCell,
 }
 
 /// The reason why a line of an import is not sent to the node.
@@ -97,6 +99,7 @@ impl LineSigner {
         &mut self,
         number: u64,
         line: &mut Vec<u8>,
+        written: WrittenCell,
     ) -> Result<Vec<SendPayload>, UnsentReason> {
         let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
             ImportLine::Envelope => {
@@ -187,6 +190,7 @@ impl LineSigner {
         let read = ReadClaim {
             assertion,
             is_dated: date.is_some(),
+            written,
         };
         let has_past = (self.shares.get(author.identity)).is_some_and(|it| it.has_past);
         let is_compared =

@@ -673,7 +673,8 @@ impl TableClaims {
             Err(refusal) => return vec![Ok((place, InputLine::Refused(refusal)))],
         };
         let line = |claim: &RowClaim| -> io::Result<_> {
-            Ok((place, InputLine::Bytes(serde_json::to_vec(claim)?)))
+            let bytes = serde_json::to_vec(claim)?;
+            Ok((place, InputLine::Cell(bytes, claim.written())))
         };
         let Some(subjects) = number.and_then(|it| self.subjects.get(&it)) else {
             return claims.iter().map(line).collect();

@@ -22,7 +22,7 @@ pub struct ValueKey(pub [u8; 6]);
 pub struct ClaimArchive(AlignedVec);
 
 /// The hash by which nodes below format version 5 remember the erasure of an imported claim; `None`
-/// if the claim names neither an edition nor a source. Unlike [`crate::erasure::value_note`], it
+/// if the claim names neither an edition nor a source. Unlike [`crate::erasure::NotedValue`], it
 /// depends on the claim's date.
 pub fn erased_claim_note(claim: &Assertion) -> Option<RecordId> {
     let archive = ClaimArchive::of(claim);

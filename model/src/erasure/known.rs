@@ -129,6 +129,12 @@ impl ErasureNotes {
         self.all.contains(&ErasureNote::Hash(hash))
     }
 
+    /// Whether there is any note that [`Self::has_hash`] could find.
+    pub fn has_hashes(&self) -> bool {
+        // Hashes come first in the order of notes.
+        matches!(self.all.first(), Some(ErasureNote::Hash(_)))
+    }
+
     /// The first note that keeps the epoch `id` of these `authors` superseded as of a time, on a
     /// subject with this `standing`. Returns its time and its id.
     pub fn successor_of(

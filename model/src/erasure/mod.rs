@@ -10,13 +10,14 @@
 mod known;
 mod note;
 mod rule;
+mod value;
 
 pub use known::{ClaimGap, ErasureNotes, SourceNotes};
 pub use note::{
-    ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note,
-    named_value_note, table_note, value_note,
+    ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, table_note,
 };
 pub use rule::{CoveredRecord, ErasureRule, NameDigest, named_subjects};
+pub use value::NotedValue;
 
 /// The format version from which nodes carry out rules, and editions list the cells that they
 /// replace.

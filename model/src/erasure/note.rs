@@ -5,16 +5,11 @@
 //! no erased record can pass for a note.
 
 use super::{ErasureRule, NameDigest, start_of};
-use crate::editions::{ClaimRole, EditionId, EditionMark};
+use crate::editions::{ClaimRole, EditionId, EditionMark, cell_of};
 use crate::identities::comparable_name;
-use crate::lens::ClaimValue;
-use crate::record::{CellKey, SourceClass, TableEdition, Validity};
-use crate::timeline::PERIOD_META_KEY;
-use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, ValidTime, hex};
+use crate::record::{ArchivedAssertion, CellKey, ClaimCell, SourceClass, TableEdition, Validity};
+use crate::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp, ValidTime, hex};
 use std::fmt;
-
-/// In a value with fewer digits, punctuation may change the meaning.
-const CODE_DIGITS_MIN: usize = 7;
 
 /// The beginning of an agent's key, which is too long for anybody to find a second key with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,6 +129,20 @@ pub struct ClaimShape {
 }
 
 impl ClaimShape {
+    /// The key of a claim's cell without its period, and its shape as it was signed. `None` if the
+    /// claim names no edition.
+    pub fn of(claim: &ArchivedAssertion) -> Option<(CellKey, Self)> {
+        let cell = cell_of(claim);
+        let shape = Self {
+            mark: EditionMark::of(claim)?,
+            period: Self::period_hash(cell.period),
+            validity: (&claim.validity).into(),
+            timestamp: (&claim.timestamp).into(),
+            replaces: true,
+        };
+        Some((ClaimCell { period: "", ..cell }.key(), shape))
+    }
+
     /// Hashes the name of a period, which need only be told from the source's other names.
     pub fn period_hash(name: &str) -> [u8; 4] {
         start_of(&blake3::derive_key(
@@ -186,18 +195,6 @@ impl ClaimPlace {
     }
 }
 
-/// The hash by which a cluster remembers that the value of `claim` was erased in its cell, for the
-/// source that has the key `signer`.
-pub fn value_note(signer: AgentId, claim: &Assertion) -> RecordId {
-    hash_of_value(&signer.0, claim)
-}
-
-/// Like [`value_note`], for the source with this name, whichever key signs for it. `None` stands
-/// for all sources that have a [`name_note`].
-pub fn named_value_note(name: Option<&str>, claim: &Assertion) -> RecordId {
-    hash_of_value(&name.map_or([0; 32], |it| name_note(it).0), claim)
-}
-
 /// The hash by which a cluster remembers that a source record with this name was erased.
 pub fn name_note(name: &str) -> RecordId {
     let name = comparable_name(name);
@@ -207,49 +204,6 @@ pub fn name_note(name: &str) -> RecordId {
 /// The hash by which a copy of a cluster knows that the claim `id`, made by hand, is erased.
 pub fn claim_note(id: RecordId) -> RecordId {
     RecordId(blake3::derive_key("stemedb erased record", &id.0))
-}
-
-fn hash_of_value(source: &[u8; 32], claim: &Assertion) -> RecordId {
-    let period = claim.meta.get(PERIOD_META_KEY).unwrap_or_default();
-    let value = in_any_format(&ClaimValue::from(&claim.object).typed());
-    let mut hasher = blake3::Hasher::new_derive_key("stemedb erased value");
-    hasher.update(source);
-    for text in [
-        claim.subject.as_str(),
-        claim.predicate.as_str(),
-        period,
-        &value,
-    ] {
-        let length = text.len() as u64;
-        hasher.update(&length.to_le_bytes()).update(text.as_bytes());
-    }
-    RecordId(*hasher.finalize().as_bytes())
-}
-
-/// Rewrites a value so that its formats have one hash: a boolean word becomes 1 or 0, a day or a
-/// phone number becomes its digits, and a list gets `;` between its items.
-fn in_any_format(value: &str) -> String {
-    let item = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "yes" | "y" => "1".to_owned(),
-        "false" | "f" | "no" | "n" => "0".to_owned(),
-        _ => digits_of_code(text).unwrap_or_else(|| text.to_owned()),
-    };
-    Vec::from_iter(value.split([';', '|', ',']).map(str::trim).map(item)).join(";")
-}
-
-/// The digits of a day or a phone number. `None` if the punctuation may have a meaning, as in
-/// `10.0.0.12` or `2020-1-11`.
-fn digits_of_code(text: &str) -> Option<String> {
-    let number = text.strip_prefix('+').map(|it| it.replace("(0)", ""));
-    let groups = number.as_deref().unwrap_or(text);
-    let groups = groups.split([' ', '\u{a0}', '-', '/', '(', ')']);
-    let groups = Vec::from_iter(groups.filter(|it| !it.is_empty()));
-    let digits = groups.concat();
-    let is_code = digits.len() >= CODE_DIGITS_MIN
-        && digits.bytes().all(|it| it.is_ascii_digit())
-        && !text.starts_with('-')
-        && (number.is_some() || groups.iter().skip(1).all(|it| it.len() > 1));
-    is_code.then_some(digits)
 }
 
 /// The hash by which a cluster remembers that `latest` was the last edition of its table when an
@@ -719,28 +673,5 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             ..tombstone
         };
         assert_eq!(ErasureNote::of(&of_a_record), None);
-    }
-}
-
-#[test]
-fn an_erased_value_is_recognised_in_other_formats() {
-    for (one, other, is_same) in [
-        ("+44 (0)20 7946-0011", "+442079460011", true),
-        ("19800314", "1980-03-14", true),
-        ("Yes", "true", true),
-        ("(020) 7946 0011", "02079460011", true),
-        ("192.168.1.11", "192.168.11.1", false),
-        ("51.5074 -0.1278", "51.5074 0.1278", false),
-        ("2020-1-11", "2020-11-1", false),
-        ("007", "7", false),
-        ("0", "false", true),
-        ("flu, gout", "flu;gout", true),
-        ("yes", "false", false),
-        ("1234567.5", "123456.75", false),
-        ("-1234567", "1234567", false),
-        ("1-2", "12", false),
-        ("mcbride", "McBride", false),
-    ] {
-        assert_eq!(in_any_format(one) == in_any_format(other), is_same, "{one}");
     }
 }

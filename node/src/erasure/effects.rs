@@ -16,7 +16,7 @@ use api::database::{
 };
 use api_types::admin::RelatedClaims;
 use model::editions::{EditionId, erased_claim_note};
-use model::erasure::{ErasureNote, claim_note, name_note, named_value_note, value_note};
+use model::erasure::{ErasureNote, NotedValue, claim_note, name_note};
 use model::identities::Identities;
 use model::lens::Rule;
 use model::record::{Import, TableEdition};
@@ -119,14 +119,16 @@ impl Erasures {
 
     /// Notes the value of an imported `claim`, so that later imports of its source leave it out.
     async fn note_value(&self, claim: &Assertion, shown: &ClaimView) -> Result<(), EraseError> {
-        let mut hashes = vec![value_note(signer(shown), claim)];
+        let mut values = vec![NotedValue::of(claim)];
+        values.extend(NotedValue::quantity_of(claim));
+        let mut hashes = Vec::from_iter(values.iter().map(|it| it.note(signer(shown))));
         hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
         // An edition may have confirmed the claim under another source.
         let sources = [claim, &shown.assertion].map(|it| it.source_hash);
         for source in BTreeSet::from_iter(sources.into_iter().flatten()) {
             let cited = find_record(&self.gatherer, source, None).await.ok();
             let name = cited.as_ref().and_then(|it| name_of(it.envelope.body()));
-            hashes.push(named_value_note(name, claim));
+            hashes.extend(values.iter().map(|it| it.named_note(name)));
         }
         for hash in hashes {
             self.note(ErasureNote::Hash(hash)).await?;

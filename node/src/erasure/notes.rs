@@ -5,10 +5,11 @@ use crate::erasure::Erasures;
 use crate::erasure::records::{OPERATOR_TIMEOUT, PROGRESS_EVERY};
 use ::cluster::control::RULES_SINCE;
 use api::database::{EraseError, SubmitError};
+use api_types::ErasedMatch;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EditionMark, erased_claim_note};
 use model::erasure::{
-    ErasureNote, ErasureNotes, claim_note, name_note, named_subjects, named_value_note, value_note,
+    ErasureNote, ErasureNotes, NotedValue, claim_note, name_note, named_subjects,
 };
 use model::identities::Identities;
 use model::{AgentId, Assertion, Envelope, Home, RecordBody, RecordId, Stamp, Timestamp};
@@ -130,7 +131,11 @@ impl Erasures {
 
     /// Returns a refusal for each envelope that is about an erased subject, or repeats an erased
     /// value. Retractions pass, since they can only hide claims.
-    pub(crate) async fn refusals_of(&self, envelopes: &[Envelope]) -> Vec<Option<SubmitError>> {
+    pub(crate) async fn refusals_of(
+        &self,
+        envelopes: &[Envelope],
+        matching: ErasedMatch,
+    ) -> Vec<Option<SubmitError>> {
         if self.notes(|notes| notes.all().is_empty()) {
             return vec![None; envelopes.len()];
         }
@@ -144,7 +149,8 @@ impl Erasures {
                 (sources.names).insert(id_of(&canonical_bytes(body)), name.to_owned());
             }
         }
-        let refusal = |it: &Envelope| self.notes(|notes| refusal_of(it.body(), notes, &sources));
+        let refusal =
+            |it: &Envelope| self.notes(|notes| refusal_of(it.body(), matching, notes, &sources));
         envelopes.iter().map(refusal).collect()
     }
 
@@ -199,6 +205,7 @@ fn stored_names(
 
 fn refusal_of(
     body: &RecordBody,
+    matching: ErasedMatch,
     notes: &ErasureNotes,
     sources: &ImportedSources,
 ) -> Option<SubmitError> {
@@ -212,7 +219,7 @@ fn refusal_of(
     let id = || id_of(&canonical_bytes(body));
     let is_erased = match body.assertion() {
         Some(claim) if !is_imported(claim) && notes.has_hash(claim_note(id())) => true,
-        Some(claim) => repeats_erased_value(claim, notes, sources),
+        Some(claim) => repeats_erased_value(claim, matching, notes, sources),
         None => name_of(body).is_some() && notes.tier_of(id()).is_some(),
     };
     is_erased.then_some(SubmitError::Erased)
@@ -222,16 +229,23 @@ fn refusal_of(
 /// its source has had.
 fn repeats_erased_value(
     claim: &Assertion,
+    matching: ErasedMatch,
     notes: &ErasureNotes,
     ImportedSources { identities, names }: &ImportedSources,
 ) -> bool {
-    let authors = claim.authors.as_slice().iter();
-    let keys = authors.flat_map(|it| identities.keys(*it).chain(identities.former_keys(*it)));
-    let mut hashes = (keys.map(|key| value_note(key, claim))).chain(erased_claim_note(claim));
-    let has_value = |name| notes.has_hash(named_value_note(name, claim));
     let name = claim.source_hash.and_then(|id| names.get(&id));
-    hashes.any(|hash| notes.has_hash(hash))
-        || name.is_some_and(|it| {
-            has_value(Some(it.as_str())) || (notes.has_hash(name_note(it)) && has_value(None))
-        })
+    let is_noted = |value: NotedValue<'_>| {
+        let authors = claim.authors.as_slice().iter();
+        let mut keys =
+            authors.flat_map(|it| identities.keys(*it).chain(identities.former_keys(*it)));
+        let has_named = |name| notes.has_hash(value.named_note(name));
+        keys.any(|key| notes.has_hash(value.note(key)))
+            || name.is_some_and(|it| {
+                has_named(Some(it.as_str())) || (notes.has_hash(name_note(it)) && has_named(None))
+            })
+    };
+    is_noted(NotedValue::of(claim))
+        || (matching == ErasedMatch::AnyType && is_noted(NotedValue::of(claim).retyped()))
+        || NotedValue::quantity_of(claim).is_some_and(is_noted)
+        || erased_claim_note(claim).is_some_and(|it| notes.has_hash(it))
 }

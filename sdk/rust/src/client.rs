@@ -10,6 +10,7 @@ use crate::transport::{BodyStream, HttpTransport};
 use crate::{
     AccessKey, AnswerMark, ClientError, ClientNotice, NodeReply, WriteSession, system_zone, tls,
 };
+use api_types::ErasedMatch;
 use api_types::time::UserZone;
 use reqwest::RequestBuilder;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
@@ -39,7 +40,7 @@ pub struct NodeClient {
     deadline: Option<Duration>,
     reads_current: bool,
     writes_in_order: bool,
-    refuses_erased_subjects: bool,
+    refuses_erased: Option<ErasedMatch>,
     session: WriteSession,
     zone: Arc<UserZone>,
 }
@@ -109,7 +110,7 @@ impl NodeClient {
             probe_wait: PROBE_WAIT,
             reads_current: false,
             writes_in_order: false,
-            refuses_erased_subjects: false,
+            refuses_erased: None,
             session: WriteSession::default(),
             zone: Arc::new(system_zone()),
             transient: None,
@@ -164,15 +165,21 @@ impl NodeClient {
     /// retractions. Nodes of earlier releases ignore this.
     #[must_use]
     pub fn refusing_erased_subjects(self) -> Self {
+        self.refusing_erased(ErasedMatch::AnyType)
+    }
+
+    /// Like [`Self::refusing_erased_subjects`], with a choice of how erased values are compared.
+    #[must_use]
+    pub fn refusing_erased(self, matching: ErasedMatch) -> Self {
         Self {
-            refuses_erased_subjects: true,
+            refuses_erased: Some(matching),
             ..self
         }
     }
 
     /// Whether [`Self::refusing_erased_subjects`] is set.
     pub fn refuses_erased_subjects(&self) -> bool {
-        self.refuses_erased_subjects
+        self.refuses_erased.is_some()
     }
 
     /// Lets the client fail over to the members that the admin listener `admin` lists. This has no
@@ -434,8 +441,8 @@ impl NodeClient {
             if self.writes_in_order {
                 built = built.header(api_types::ORDER_HEADER, api_types::ORDER_LINES);
             }
-            if self.refuses_erased_subjects {
-                built = built.header(api_types::ERASED_HEADER, api_types::ERASED_REFUSE);
+            if let Some(matching) = self.refuses_erased {
+                built = built.header(api_types::ERASED_HEADER, matching.as_str());
             }
         }
         if let Some(deadline) = self.deadline {

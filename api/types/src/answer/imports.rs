@@ -19,6 +19,9 @@ pub struct NextImport {
     /// The files that may have the values of an erased import.
     #[serde(default, skip_serializing_if = "ErasedFiles::is_empty")]
     pub erased: ErasedFiles,
+    /// False if the cluster has erased no imported value, so that no cell needs a check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_have_erased_values: bool,
     /// Whether the source has more tables than `tables` may list.
     pub has_more_tables: bool,
 }

@@ -75,7 +75,7 @@ fn read_releases(file: &Path) -> Result<Vec<ReleaseLines>, CommandFailure> {
         .next_line()
         .map_err(|error| CommandFailure::of("cannot read the earlier releases", &error))?
     {
-        let InputLine::Bytes(line) = line else {
+        let (InputLine::Bytes(line) | InputLine::Cell(line, _)) = line else {
             continue;
         };
         let SourcedLine { source } = serde_json::from_slice::<SourcedLine>(&line)

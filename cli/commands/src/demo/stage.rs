@@ -423,7 +423,7 @@ fn different(file: &Path) -> Result<usize, CommandFailure> {
         .map_err(|error| CommandFailure::of("cannot read the claims", &error))?
     {
         match line {
-            InputLine::Bytes(bytes) => lines.insert(bytes),
+            InputLine::Bytes(bytes) | InputLine::Cell(bytes, _) => lines.insert(bytes),
             InputLine::TooLong | InputLine::Refused(_) => continue, // refused by the import
         };
     }

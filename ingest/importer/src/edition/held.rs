@@ -1,6 +1,7 @@
 //! Buffers claims in a temporary file until they have been compared with the node's.
 
 use crate::sign::ReadClaim;
+use intake::WrittenCell;
 use model::editions::{ClaimArchive, ClaimFate};
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
 use tempfile::SpooledTempFile;
@@ -22,7 +23,7 @@ pub(crate) enum HeldFate {
     Accompanying,
     /// The claim is new in a series of dated claims whose others the node has, and must be sent.
     Extending,
-    /// An operator has erased the claim under another subject, so it must not be sent.
+    /// An operator has erased the claim in another form, so it must not be sent.
     Erased,
 }
 
@@ -84,7 +85,18 @@ impl HeldClaims {
     ) -> io::Result<()> {
         self.fates.push(HeldFate::Changed);
         let (line, is_dated) = (line.to_le_bytes(), [u8::from(read.is_dated)]);
-        let parts: [&[u8]; 3] = [&line, &is_dated, archive.bytes()];
+        let [value, list] = [&read.written.value, &read.written.list]
+            .map(|it| it.as_deref().unwrap_or_default().as_bytes());
+        let [value_length, list_length] = [value, list].map(|it| it.len().to_le_bytes());
+        let parts: [&[u8]; 7] = [
+            &line,
+            &is_dated,
+            &value_length,
+            value,
+            &list_length,
+            list,
+            archive.bytes(),
+        ];
         let length = parts.iter().map(|part| part.len()).sum::<usize>();
         self.file.write_all(&length.to_le_bytes())?;
         parts.iter().try_for_each(|part| self.file.write_all(part))
@@ -134,12 +146,23 @@ fn read_entry(file: &mut impl Read, entry: &mut Vec<u8>) -> io::Result<()> {
     file.read_exact(entry)
 }
 
+/// Splits a text with its length from the start of `bytes`. An empty one stands for none.
+fn split_text(bytes: &[u8]) -> Option<(Option<String>, &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    let (text, rest) = rest.split_at_checked(usize::from_le_bytes(*length))?;
+    let text = std::str::from_utf8(text).ok()?;
+    Some(((!text.is_empty()).then(|| text.to_owned()), rest))
+}
+
 fn parse(entry: &[u8], number: usize, fate: HeldFate) -> Option<HeldClaim> {
     let (line, rest) = entry.split_first_chunk()?;
-    let (is_dated, archive) = rest.split_first()?;
+    let (is_dated, rest) = rest.split_first()?;
+    let (value, rest) = split_text(rest)?;
+    let (list, archive) = split_text(rest)?;
     let read = ReadClaim {
         assertion: ClaimArchive::decode(archive)?,
         is_dated: *is_dated != 0,
+        written: WrittenCell { value, list },
     };
     Some(HeldClaim {
         number,

@@ -1,5 +1,6 @@
 //! A claim of a row, which can be read and serialised without building a JSON tree for each cell.
 
+use crate::readings::WrittenCell;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -35,6 +36,8 @@ pub(super) struct CellClaimFields {
     pub(super) valid_from: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) valid_to: Option<i64>,
+    #[serde(skip)]
+    pub(super) written: WrittenCell,
 }
 
 #[derive(Debug, Serialize)]
@@ -78,6 +81,14 @@ impl RowClaim {
         match &self.0 {
             RowClaimForm::ReadyMade(claim) => claim.get("object")?.get("value"),
             RowClaimForm::Cell(claim) => Some(&claim.object.value),
+        }
+    }
+
+    /// How the file has written the value.
+    pub fn written(&self) -> WrittenCell {
+        match &self.0 {
+            RowClaimForm::ReadyMade(_) => WrittenCell::default(),
+            RowClaimForm::Cell(claim) => claim.written.clone(),
         }
     }
 

@@ -22,6 +22,7 @@ use crate::marks::{ValueKinds, holds_signs};
 use crate::percent::{PercentCells, is_percent_unit, shown_percent};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
 use crate::quantity::UnitTest;
+use crate::readings::WrittenCell;
 use crate::row_time::{ClaimPeriod, PERIOD_META_KEY};
 use crate::scale::unscaled;
 use crate::table::{Row, Table, is_empty};
@@ -73,6 +74,7 @@ struct PropertyKinds {
 struct CellStatement {
     predicate: String,
     value: Value,
+    written: WrittenCell,
     period: Option<ClaimPeriod>,
     is_undated: bool,
     /// The value's `meta` entries: unit, flag, scale factor and array position.
@@ -294,7 +296,9 @@ impl RowMapper {
                     None => kinds.numbers += u64::from(value.is_number()),
                 }
             }
-            is_rewritten |= part.as_str().is_some_and(|it| !is_written_as(&value, it));
+            let is_respelled =
+                (part.as_str()).map_or(*part != value, |it| !is_written_as(&value, it));
+            is_rewritten |= is_respelled && part.is_string();
             let flag = flag.or_else(|| column.heading.flag.clone());
             if let Some(flag) = &flag {
                 count(&mut reading.counts.flags, flag.clone(), 1);
@@ -324,8 +328,15 @@ impl RowMapper {
             let notes = notes.filter_map(|(key, text)| Some((key.to_owned(), text?.into())));
             let period = column.heading.period.as_ref();
             let period = period.map(|text| ClaimPeriod::read(&column.name, text, self.periods));
+            let begins_list =
+                reading.statements.len() == before && cell.is_string() && cell != part;
+            let written = WrittenCell {
+                value: (is_respelled || is_percent || factor.is_some()).then(|| plain(part)),
+                list: begins_list.then(|| plain(cell)),
+            };
             reading.statements.push(CellStatement {
                 predicate: predicate.to_owned(),
+                written,
                 value: scaled(value, column)?,
                 period: period.transpose()?,
                 is_undated: column.rule.undated,
@@ -407,6 +418,7 @@ impl RowMapper {
                 body_version: period.and_then(ClaimPeriod::body_version),
                 valid_from: period.map(|one| one.valid_from_ms),
                 valid_to: period.map(|one| one.valid_to_ms),
+                written: statement.written,
             };
             Ok(RowClaim(RowClaimForm::Cell(Box::new(fields))))
         });

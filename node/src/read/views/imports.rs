@@ -8,7 +8,7 @@ use api_types::answer::{
     ImportList, ImportShare, LatestImport, ListedImport, MigratedShare, NextImport, TableHead,
 };
 use model::editions::EditionId;
-use model::erasure::{ErasureNote, ErasureRule, KeyStart};
+use model::erasure::{ErasureNote, ErasureNotes, ErasureRule, KeyStart};
 use model::identities::KeyState;
 use model::lens::LensFeature;
 use model::record::{KeptCells, Subject};
@@ -78,6 +78,7 @@ pub(crate) async fn next_import(
                 takes_editions,
                 name: register.next_name(&plan.stem, |id, it| imports.is_visible(id, it, false)),
                 latest: latest.transpose()?.flatten(),
+                may_have_erased_values: reader.erasure_notes(ErasureNotes::has_hashes),
                 ..NextImport::default()
             })
         })?;

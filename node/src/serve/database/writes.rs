@@ -18,9 +18,11 @@ impl DatabaseWrites for SharedDatabase {
     ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
         Box::pin(async move {
             let services = &self.0.services;
-            let mut erased = match terms.refuses_erased_subjects {
-                true => Box::pin(services.erasures.refusals_of(&envelopes)).await,
-                false => Vec::new(),
+            let mut erased = match terms.refuses_erased {
+                Some(matching) => {
+                    Box::pin(services.erasures.refusals_of(&envelopes, matching)).await
+                }
+                None => Vec::new(),
             };
             let mut embedded = embedded_claims(&envelopes);
             if !embedded.is_empty() {

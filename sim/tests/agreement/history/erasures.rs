@@ -2,7 +2,7 @@
 
 use super::script::{IMPORTER, Order, SUBJECTS, StepWriter, TeamPast};
 use model::editions::EditionMark;
-use model::erasure::value_note;
+use model::erasure::NotedValue;
 use model::record::Object;
 use model::{Assertion, Record, RecordBody, RecordId, RecordKind};
 use serde_json::json;
@@ -114,7 +114,7 @@ fn mark_of(record: &Record) -> Option<EditionMark> {
 
 fn note_of(record: &Record) -> Option<RecordId> {
     let claim = record.body().assertion()?;
-    Some(value_note(claim.authors.as_slice()[0], claim))
+    Some(NotedValue::of(claim).note(claim.authors.as_slice()[0]))
 }
 
 /// The record that a vote or a retraction is about.
