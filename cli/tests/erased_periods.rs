@@ -737,6 +737,34 @@ fn withdrawing_one_source_of_a_file_with_periods_brings_back_what_it_had_replace
 }
 
 #[test]
+fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one() {
+    let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\
+                    [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
+    let periods = ["none", "2020", "2019-2021"];
+    let pairs = periods.map(|old| periods.map(|new| [old, new])).concat();
+    for [old, new] in pairs {
+        let node = NodeFolder::start();
+        node.write("sources.toml", editions);
+        let import = |id, title, period| {
+            node.write("staff.csv", &format!("id,phone\n{id},{title}\n"));
+            let import = IMPORT.replace("Shop", title);
+            node.run(&format!(
+                "{import} --sources sources.toml --period {period}"
+            ));
+        };
+        import("cy", "Old", "none");
+        import("ada", "Old", old);
+        import("ada", "New", new);
+        let filter = format!("--source {}", source_of_phone(&node, "cy"));
+        let said = node.warns(&format!("record export {filter}"));
+        assert!(!said.contains("left-out"), "{said}");
+        let copy = copy_of(&node, &filter);
+        let expected = phones_by_year(&node).replace("New", "-");
+        assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
+    }
+}
+
+#[test]
 fn an_export_of_one_source_warns_of_the_earlier_rows_of_a_series() {
     let node = NodeFolder::start();
     let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\

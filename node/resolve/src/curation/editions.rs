@@ -10,11 +10,11 @@ use crate::error::ContextError;
 use model::basis::DecisionBasis;
 use model::editions::{
     ClaimRole, ConfirmableClaim, EditedQuestion, EditionEffects, EditionLineage, EditionMark,
-    KnownEdition, SourceClaim, SourceEditions, cell_of,
+    KnownEdition, SourceClaim, SourceEditions,
 };
 use model::erasure::{ClaimShape, ErasureNotes};
 use model::lens::{AuthorStanding, Cardinality, ExclusionReason, LensFeature, StoredClaim};
-use model::record::{ArchivedAssertion, CellKey, ClaimCell, Subject};
+use model::record::{ArchivedAssertion, CellKey, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -452,19 +452,10 @@ fn barred_claims<'a>(
     claims: impl Iterator<Item = &'a ArchivedAssertion>,
 ) -> Vec<(CellKey, ClaimShape)> {
     let replacing = |claim: &ArchivedAssertion| {
-        let mark = EditionMark::of(claim).filter(|it| it.role == ClaimRole::Replaces)?;
-        let edition = lineage.barred(mark.edition)?;
-        let signers = edition.authors.as_slice();
+        let (question, shape) =
+            ClaimShape::of(claim).filter(|(_, it)| it.mark.role == ClaimRole::Replaces)?;
+        let signers = lineage.barred(shape.mark.edition)?.authors.as_slice();
         let mut authors = claim.authors.as_slice().iter().map(AgentId::from);
-        let cell = cell_of(claim);
-        let shape = ClaimShape {
-            mark,
-            period: ClaimShape::period_hash(cell.period),
-            validity: (&claim.validity).into(),
-            timestamp: (&claim.timestamp).into(),
-            replaces: true,
-        };
-        let question = ClaimCell { period: "", ..cell }.key();
         (authors.all(|it| signers.contains(&it))).then_some((question, shape))
     };
     let claims = claims.take_while(|_| lineage.has_barred());

@@ -1,15 +1,15 @@
 //! Finds the cells in which a filtered export leaves out a claim that had replaced one of its own.
 //!
-//! An edition of format version 5 lists those cells itself. For any other, the export gets the note
-//! that erasing the claim would leave, so that the replaced claim does not count in the copy.
+//! The export gets the notes that erasing the claim would leave, so that the replaced claim does
+//! not count in the copy. An edition of format version 5 needs none for the claim's own cell.
 
 use super::selection::PartSelection;
 use api_types::json::parse_envelope;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
-use model::erasure::{ErasureNote, KeyStart};
+use model::erasure::{ClaimShape, ErasureNote, KeyStart};
 use model::record::{CellKey, TableEdition, Validity};
-use model::{AgentId, RecordBody, RecordId};
+use model::{AgentId, Assertion, RecordBody, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The cells of the selected claims, and the claims that may have replaced them.
@@ -32,16 +32,25 @@ struct ImportedClaim {
     cell: CellKey,
     mark: EditionMark,
     validity: Validity,
+    /// The note with the claim's shape, if the claim is left out and certainly in force.
+    shape: Option<ErasureNote>,
 }
 
 impl ImportedClaim {
-    /// Whether the lens may find `earlier` outdated by this claim, although no edition ends it.
-    /// That happens in a series of dated rows, and between overlapping periods.
+    /// Whether the lens may find `earlier` outdated by this claim, although no edition and no note
+    /// ends it. That happens in a series of dated rows.
     fn may_outdate(&self, earlier: &Self) -> bool {
-        let is_replaced = self.cell == earlier.cell
-            && self.mark.role == ClaimRole::Replaces
-            && self.mark.edition != earlier.mark.edition;
-        !is_replaced && self.validity.overlap(earlier.validity).is_some()
+        let is_ended = match self.cell == earlier.cell {
+            true => {
+                self.mark.role == ClaimRole::Replaces && self.mark.edition != earlier.mark.edition
+            }
+            false => self.shape.is_some(),
+        };
+        !is_ended && self.overlaps(earlier)
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.validity.overlap(other.validity).is_some()
     }
 }
 
@@ -60,19 +69,25 @@ impl ReplacedCells {
         let id = || id_of(&canonical_bytes(envelope.body()));
         match (envelope.body(), selection.has_line(line)) {
             (RecordBody::Assertion(claim), is_selected) => {
-                let cell = cell_of(ClaimArchive::of(claim).claim()).key();
+                let archive = ClaimArchive::of(claim);
+                let cell = cell_of(archive.claim()).key();
                 let mark = EditionMark::of_claim(claim);
                 let question = [claim.subject.to_string(), claim.predicate.to_string()];
                 let is_of_author = |it: &AgentId| selection.has_author(&it.to_string());
                 let is_rival = selection.states(&question)
                     && claim.authors.as_slice().iter().any(is_of_author);
                 if let Some(mark) = mark.filter(|_| is_rival) {
+                    let is_certain = !is_selected
+                        && claim.lifecycle.is_active()
+                        && selection.has_edition(mark.edition)
+                        && !selection.may_be_retracted(&id());
                     let claims = self.imported.entry(question.clone()).or_default();
                     claims.push(ImportedClaim {
                         is_selected,
                         cell,
                         mark,
                         validity: claim.validity,
+                        shape: shape_note(claim, &archive).filter(|_| is_certain),
                     });
                 }
                 if is_selected {
@@ -123,7 +138,20 @@ impl ReplacedCells {
                 if self.unlisted.contains(&edition) && self.selected.contains_key(&cell))
         };
         let needed = self.left_out.iter().filter(is_needed);
-        needed.map(ToString::to_string).collect()
+        let all = BTreeSet::from_iter(needed.chain(self.overlapping_shapes()));
+        all.into_iter().map(ToString::to_string).collect()
+    }
+
+    /// The shapes of the left-out claims whose periods overlap a selected claim of another cell.
+    fn overlapping_shapes(&self) -> impl Iterator<Item = &ErasureNote> {
+        self.imported.values().flat_map(|claims| {
+            let selected = Vec::from_iter(claims.iter().filter(|it| it.is_selected));
+            let reaches = move |claim: &&ImportedClaim| {
+                (selected.iter()).any(|it| it.cell != claim.cell && claim.overlaps(it))
+            };
+            let left_out = claims.iter().filter(|it| !it.is_selected);
+            left_out.filter(reaches).filter_map(|it| it.shape.as_ref())
+        })
     }
 
     /// The selected claims that stay ended in a copy, and may count again in the original, by their
@@ -139,4 +167,17 @@ impl ReplacedCells {
         }
         replaced
     }
+}
+
+/// The note with the shape of a claim, if one key has signed it for an edition.
+fn shape_note(claim: &Assertion, archive: &ClaimArchive) -> Option<ErasureNote> {
+    let [signer] = claim.authors.as_slice() else {
+        return None;
+    };
+    let (question, shape) = ClaimShape::of(archive.claim())?;
+    Some(ErasureNote::Claim {
+        signer: KeyStart::of(*signer),
+        question,
+        shape,
+    })
 }
