@@ -742,7 +742,8 @@ fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one(
                     [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
     let periods = ["none", "2020", "2019-2021"];
     let pairs = periods.map(|old| periods.map(|new| [old, new])).concat();
-    for [old, new] in pairs {
+    let retracted = ["id", "source_hash"].into_iter().cycle();
+    for ([old, new], retracted) in pairs.into_iter().zip(retracted) {
         let node = NodeFolder::start();
         node.write("sources.toml", editions);
         let import = |id, title, period| {
@@ -761,6 +762,24 @@ fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one(
         let copy = copy_of(&node, &filter);
         let expected = phones_by_year(&node).replace("New", "-");
         assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
+
+        // Where the later claim is stored, the export's note does not outlast its retraction.
+        let part = std::fs::read_to_string(node.folder.path().join("all.ndjson")).unwrap();
+        let without_note = copy_of(&node, "");
+        node.write("part.ndjson", &part);
+        node.run("import part.ndjson --apply-rulings");
+        let answer = node.json("query p://ada phone --valid-at 2020-06-01");
+        let later = answer["result"]["answers"][0]["winner"][retracted].as_str();
+        for database in [&node, &without_note] {
+            database.run(&format!("retract {} --key Shop", later.unwrap()));
+        }
+        let expected = phones_by_year(&without_note);
+        assert!(expected.contains("Old") || retracted == "id", "{expected}");
+        assert_eq!(phones_by_year(&node), expected, "{old}, then {new}");
+        if old != new {
+            let copy = copy_of(&node, &filter);
+            assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
+        }
     }
 }
 

@@ -70,6 +70,7 @@ impl<'s> SourceEditions<'s> {
                 validity: previous.claim.validity,
                 timestamp: clamped(timestamp, complete.completed_at),
                 replaces: true,
+                is_left_out: false,
             };
             // In a cell without a name, the claim may have had any period.
             if !previous.cell.period.is_empty() || !shape.validity.is_bounded() {
@@ -105,6 +106,7 @@ impl<'s> SourceEditions<'s> {
                 .filter(|(it, _)| {
                     lineage.import(it.mark.edition).is_some()
                         && lineage.barred(it.mark.edition).is_none()
+                        && !(it.is_left_out && own.iter().any(|own| own.has_shape(question, it)))
                 });
             let barred = self.barred_claims.iter().filter(|(it, _)| *it == key);
             let barred = barred.zip(0_u64..).filter_map(|((_, shape), number)| {
@@ -141,6 +143,14 @@ fn made_up_id(seed: &[u8], edition: &CompleteEdition) -> RecordId {
 }
 
 impl SourceClaim<'_> {
+    /// Whether this is the claim on `question` that `shape` describes, or an item of its list.
+    fn has_shape(&self, question: ClaimCell<'_>, shape: &ClaimShape) -> bool {
+        self.mark == Some(shape.mark)
+            && self.signed == shape.timestamp
+            && self.claim.validity == shape.validity
+            && (self.cell.subject, self.cell.predicate) == (question.subject, question.predicate)
+    }
+
     /// An erased claim by the same source, which the note `id` of the time `since` describes.
     fn reshaped(&self, shape: ClaimShape, id: RecordId, since: Stamp) -> Self {
         // In a copy of the cluster, the note is older than the claim, and must not cap its time.

@@ -161,6 +161,7 @@ impl Database {
                 validity: claim.validity,
                 timestamp: claim.timestamp,
                 replaces: true,
+                is_left_out: false,
             };
             let question = ClaimCell { period: "", ..cell }.key();
             let note = (import_id(number), Stamp::end_of_ms(claim.timestamp.ms()));

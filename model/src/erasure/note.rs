@@ -126,6 +126,8 @@ pub struct ClaimShape {
     pub timestamp: Timestamp,
     /// False if the claim was retracted or otherwise overruled, and so replaced no other.
     pub replaces: bool,
+    /// True if an export has only left the claim out. The shape counts only where that is missing.
+    pub is_left_out: bool,
 }
 
 impl ClaimShape {
@@ -139,6 +141,7 @@ impl ClaimShape {
             validity: (&claim.validity).into(),
             timestamp: (&claim.timestamp).into(),
             replaces: true,
+            is_left_out: false,
         };
         Some((ClaimCell { period: "", ..cell }.key(), shape))
     }
@@ -434,7 +437,8 @@ impl ErasureNote {
                 shape,
             } => {
                 let ClaimShape { mark, .. } = shape;
-                let flags = [mark.role as u8, shape.replaces.into()];
+                let state = u8::from(shape.replaces) | u8::from(shape.is_left_out) << 1;
+                let flags = [mark.role as u8, state];
                 let place = [&signer.0[..], &question.0, &of_edition(mark.edition)].concat();
                 let times = [of_period(shape.validity), short(shape.timestamp.ms())].concat();
                 (
@@ -590,7 +594,7 @@ impl NoteFields<'_> {
     fn shape(&mut self) -> Option<ClaimShape> {
         let (edition, period, validity) = (self.edition()?, self.take()?, self.period()?);
         let timestamp = Timestamp::from_ms(self.number()?)?;
-        let [role, replaces] = self.take()?;
+        let [role, state] = self.take()?;
         let mut roles = [ClaimRole::Replaces, ClaimRole::Extends, ClaimRole::Adds].into_iter();
         let role = roles.find(|it| *it as u8 == role)?;
         Some(ClaimShape {
@@ -598,7 +602,8 @@ impl NoteFields<'_> {
             period,
             validity,
             timestamp,
-            replaces: replaces != 0,
+            replaces: state & 1 != 0,
+            is_left_out: state & 2 != 0,
         })
     }
 
@@ -641,6 +646,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
                 validity: all_time,
                 timestamp: Timestamp::from_ms(Timestamp::LIMIT - 1).unwrap(),
                 replaces: true,
+                is_left_out: true,
             },
         },
         ErasureNote::EndedClaims {

@@ -73,6 +73,7 @@ impl QuestionErasure<'_> {
                 validity: claim.body().validity,
                 timestamp: clamped(signed, claim.view.received_at),
                 replaces: is_in_force && claim.body().lifecycle.is_active(),
+                is_left_out: false,
             },
         })
     }

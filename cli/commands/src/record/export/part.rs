@@ -113,10 +113,12 @@ impl ExportPart {
         let is_judge =
             |key: &str| AgentId::from_hex(key).is_some_and(|it| judges.contains(&KeyStart::of(it)));
         for (number, line) in (0..).zip(ExportLines::of_node(spool)) {
-            let line = line?;
+            let mut line = line?;
             // The other filters take all of a source's claims in a cell, or none.
             if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
                 replaced.take(number, envelope, &selection);
+            } else if let ExportLine::Notice(ExportNotice::Erasures(notes)) = &mut line {
+                notes.retain(|it| !replaced.is_outdated(it));
             } else if matches!(line, ExportLine::Notice(ExportNotice::End(_))) {
                 for notes in replaced.notes().chunks(ERASURES_A_LINE) {
                     writer.write(ExportLine::Notice(ExportNotice::Erasures(notes.to_vec())))?;
@@ -127,9 +129,8 @@ impl ExportPart {
                 ExportLine::Notice(ExportNotice::Ruling(ruling)) => {
                     (ruling.agent_id.iter()).all(|it| selection.has_author(it) || is_judge(it))
                 }
-                ExportLine::Notice(
-                    ExportNotice::Begin(_) | ExportNotice::Erasures(_) | ExportNotice::End(_),
-                ) => true,
+                ExportLine::Notice(ExportNotice::Erasures(notes)) => !notes.is_empty(),
+                ExportLine::Notice(ExportNotice::Begin(_) | ExportNotice::End(_)) => true,
             };
             if !matches!(line, ExportLine::Notice(ExportNotice::Begin(_))) {
                 writer.copy(fetched.drain(..).map(Ok))?;

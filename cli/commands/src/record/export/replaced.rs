@@ -23,6 +23,8 @@ pub(super) struct ReplacedCells {
     left_out: BTreeSet<ErasureNote>,
     /// The left-out claims that may not count, since they or their sources have a retraction.
     withdrawn: Vec<WithdrawnClaim>,
+    /// The shapes of the left-out claims that may not be in force.
+    uncertain: BTreeSet<ErasureNote>,
     /// The imported claims on each question that has a selected one.
     imported: BTreeMap<[String; 2], Vec<ImportedClaim>>,
 }
@@ -73,21 +75,26 @@ impl ReplacedCells {
                 let cell = cell_of(archive.claim()).key();
                 let mark = EditionMark::of_claim(claim);
                 let question = [claim.subject.to_string(), claim.predicate.to_string()];
+                let may_be_retracted = || {
+                    let mut grounds = claim.source_hash.into_iter().chain([id()]);
+                    grounds.any(|it| selection.may_be_retracted(&it))
+                };
                 let is_of_author = |it: &AgentId| selection.has_author(&it.to_string());
                 let is_rival = selection.states(&question)
                     && claim.authors.as_slice().iter().any(is_of_author);
                 if let Some(mark) = mark.filter(|_| is_rival) {
-                    let is_certain = !is_selected
-                        && claim.lifecycle.is_active()
+                    let shape = shape_note(claim, &archive).filter(|_| !is_selected);
+                    let is_certain = claim.lifecycle.is_active()
                         && selection.has_edition(mark.edition)
-                        && !selection.may_be_retracted(&id());
+                        && !may_be_retracted();
+                    self.uncertain.extend(shape.filter(|_| !is_certain));
                     let claims = self.imported.entry(question.clone()).or_default();
                     claims.push(ImportedClaim {
                         is_selected,
                         cell,
                         mark,
                         validity: claim.validity,
-                        shape: shape_note(claim, &archive).filter(|_| is_certain),
+                        shape: shape.filter(|_| is_certain),
                     });
                 }
                 if is_selected {
@@ -103,8 +110,7 @@ impl ReplacedCells {
                         edition,
                         cell,
                     });
-                    let mut grounds = claim.source_hash.into_iter().chain([id()]);
-                    if grounds.any(|it| selection.may_be_retracted(&it)) {
+                    if may_be_retracted() {
                         self.withdrawn.push(WithdrawnClaim {
                             question,
                             cell,
@@ -129,6 +135,11 @@ impl ReplacedCells {
             let is_outdated = |own: &&ImportedClaim| left_out.iter().any(|it| it.may_outdate(own));
             selected.iter().any(is_outdated).then_some(question)
         })
+    }
+
+    /// Whether an earlier export has brought `note`, for a claim that may no longer be in force.
+    pub(super) fn is_outdated(&self, note: &str) -> bool {
+        ErasureNote::parse(note).is_some_and(|it| self.uncertain.contains(&it))
     }
 
     /// The notes that the export needs.
@@ -178,6 +189,9 @@ fn shape_note(claim: &Assertion, archive: &ClaimArchive) -> Option<ErasureNote> 
     Some(ErasureNote::Claim {
         signer: KeyStart::of(*signer),
         question,
-        shape,
+        shape: ClaimShape {
+            is_left_out: true,
+            ..shape
+        },
     })
 }
