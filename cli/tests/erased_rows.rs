@@ -7,6 +7,7 @@ use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
 
 const MERGE: &str = "merge crm.csv erp.csv web.csv";
+const AS_TEXT: &str = "--type v=text";
 const PEOPLE: &str = "name,city,phone
 Alma Torvik,Oslo,x4711
 Bruno Keppel,Graz,x4820
@@ -297,7 +298,7 @@ fn an_erased_number_or_date_stays_out_when_another_line_makes_its_column_text() 
     assert_eq!(row(&node, "1"), "1,,,Riga");
 }
 
-/// Imports `cell` as Ada's value with the `first` flags, and erases its claim. Returns what is
+/// Imports `cell` as Ada's value with the `first` flags, and erases its claims. Returns what is
 /// stored after an import of `next_cell` with the `next` flags.
 fn imported_after_erasure([cell, first]: [&str; 2], [next_cell, next]: [&str; 2]) -> Value {
     let node = NodeFolder::start();
@@ -307,66 +308,103 @@ fn imported_after_erasure([cell, first]: [&str; 2], [next_cell, next]: [&str; 2]
     };
     import(cell, first);
     let winner = || node.json("query p://ada v")["result"]["answers"][0]["winner"].clone();
-    node.run(&format!(
-        "record erase {} --yes",
-        winner()["id"].as_str().unwrap()
-    ));
+    while let Some(id) = winner()["id"].as_str() {
+        node.run(&format!("record erase {id} --yes"));
+    }
     let said = import(next_cell, next);
-    let is_left_out = said.contains("erased: p://ada v");
+    let stored = winner()["object"]["value"].clone();
     assert_eq!(
-        is_left_out,
-        !node.prints("record export").contains("p://ada"),
+        said.contains("erased: p://ada v"),
+        stored.is_null(),
         "{said}"
     );
-    match is_left_out {
-        true => Value::Null,
-        false => winner()["object"]["value"].clone(),
-    }
+    stored
 }
 
 #[test]
 fn an_erased_cell_stays_out_in_a_column_of_another_type() {
-    let text = "--type v=text";
     for (cell, flags) in [
         ("7", ""),
+        ("7", "--unit v=kg"),
         ("1.50", ""),
         ("1,250", "--decimal comma"),
         ("3/4/2026", "--date-order mdy"),
+        ("1e3", "--type v=number"),
         ("2.4mg", "--type v=number"),
-        ("5", "--scale v=1000"),
+        ("$5m", "--type v=number"),
+        ("flu; hiv", "--list v=;"),
     ] {
-        let [typed, as_text] = [[cell, flags], [cell, text]];
-        assert_eq!(
-            imported_after_erasure(as_text, typed),
-            Value::Null,
-            "{cell}"
-        );
-        if !flags.contains("scale") {
-            assert_eq!(
-                imported_after_erasure(typed, as_text),
-                Value::Null,
-                "{cell}"
-            );
-        }
+        let [typed, text] = [[cell, flags], [cell, AS_TEXT]];
+        assert_eq!(imported_after_erasure(text, typed), Value::Null, "{cell}");
+        assert_eq!(imported_after_erasure(typed, text), Value::Null, "{cell}");
     }
 }
 
 #[test]
 fn a_correction_that_only_looks_like_the_erased_value_is_stored() {
-    let text = "--type v=text";
-    for (erased, correction) in [
-        (["3.1", text], "3.10"),
-        (["0", ""], "F"),
-        (["7", ""], "007"),
-        (["20192020", ""], "2019-2020"),
-        (["51 -1234567", text], "51 1234567"),
-        (["442079460011", text], "+442079460011"),
-        (["Paris", text], "Paris, Texas"),
+    let (number, dmy) = ("--type v=number", "--date-order dmy");
+    for (erased, correction, stored) in [
+        (["3.1", AS_TEXT], ["3.10", AS_TEXT], json!("3.10")),
+        (["0", ""], ["F", AS_TEXT], json!("F")),
+        (["7", ""], ["007", AS_TEXT], json!("007")),
+        (["20192020", ""], ["2019-2020", ""], json!("2019-2020")),
+        (["Paris", ""], ["Paris, Texas", ""], json!("Paris, Texas")),
+        (["1125", ""], ["1.125", "--decimal point"], json!(1.125)),
+        (["3/4/2026", dmy], ["4/3/2026", dmy], json!("2026-03-04")),
+        (["5 kg", number], ["5 g", number], json!(5)),
+        (["5 kg", number], ["5 g", AS_TEXT], json!("5 g")),
+        (["5", ""], ["5", "--scale v=1000"], json!(5000)),
     ] {
-        assert_eq!(
-            imported_after_erasure(erased, [correction, text]),
-            correction
-        );
+        assert_eq!(imported_after_erasure(erased, correction), stored);
+    }
+}
+
+#[test]
+fn a_stored_item_stays_although_it_can_be_read_as_an_erased_one() {
+    let node = NodeFolder::start();
+    let import = |items| {
+        node.write("p.tsv", &format!("id\tv\nada\t{items}\n"));
+        node.run("import p.tsv --subject p://{id} --header 1 --list v=; --type v=text")
+    };
+    import("2026-04-03;3/4/2026");
+    let answer = node.json("query p://ada v --lens none");
+    let claims = answer["result"]["answers"][0]["candidates"].as_array();
+    let is_iso = |it: &&Value| it["object"]["value"] == "2026-04-03";
+    let id = claims.unwrap().iter().find(is_iso).unwrap()["id"].as_str();
+    node.run(&format!("record erase {} --yes", id.unwrap()));
+    assert!(!import("3/4/2026;new").contains("left out"));
+    let table = node.prints("show table");
+    assert!(
+        table.contains("3/4/2026") && table.contains("new"),
+        "{table}"
+    );
+}
+
+#[test]
+fn a_stored_correction_outlasts_the_erasure_of_what_it_corrected() {
+    for [old, new] in [
+        ["v\nada\tAnn", "v\nada\tAnn; Bob"],
+        ["v (EUR)\nada\t5", "v (USD)\nada\t5"],
+    ] {
+        let node = NodeFolder::start();
+        let import = |rows, flags| {
+            node.write("p.tsv", &format!("id\t{rows}\n"));
+            node.run(&format!(
+                "import p.tsv --subject p://{{id}} --header 1 {flags}"
+            ))
+        };
+        let winner = || node.json("query p://ada v")["result"]["answers"][0]["winner"].clone();
+        import(old, "");
+        let erased = winner();
+        import(new, "");
+        let correction = winner();
+        node.run(&format!(
+            "record erase {} --yes",
+            erased["id"].as_str().unwrap()
+        ));
+        assert_eq!(winner()["id"], correction["id"]);
+        assert!(!import(new, "--date 2026-01-01").contains("left out"));
+        assert_eq!(winner()["object"], correction["object"]);
     }
 }
 

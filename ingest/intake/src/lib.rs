@@ -70,7 +70,7 @@ pub use merged_table::{DUMPED_NULL, RowNaming};
 pub use moment::standard_time;
 pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
-pub use readings::{WrittenCell, all_readings};
+pub use readings::{TextReading, WrittenCell, all_readings};
 pub use row_key::{RepeatedSubjects, SubjectChoice, is_id};
 pub use row_numbers::RowCounter;
 pub use row_time::{PERIOD_META_KEY, TableRanges};

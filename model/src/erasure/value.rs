@@ -1,4 +1,7 @@
 //! The hashes by which a cluster remembers that a source's value in a cell was erased.
+//!
+//! A claim repeats an erased value if it is printed alike, unless both have units and these differ.
+//! A number that an import has converted also counts as its file had it.
 
 use super::name_note;
 use crate::comparison::UNIT_META_KEY;
@@ -8,41 +11,48 @@ use crate::timeline::PERIOD_META_KEY;
 use crate::units::{WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY};
 use crate::{AgentId, Assertion, RecordId};
 
-/// The value of a claim in its cell, as a note names it.
+/// Stands for whichever unit an erased value had.
+const SOME_UNIT: &str = "\0";
+
+/// One form of the value of a claim in its cell, as a note names it.
 #[derive(Clone, Debug)]
 pub struct NotedValue<'a> {
     claim: &'a Assertion,
     printed: String,
     is_text: bool,
+    /// Empty for a value without a unit.
+    unit: &'a str,
 }
 
 impl<'a> NotedValue<'a> {
-    /// The value of `claim`, in the type that it has.
+    /// The value of `claim` as it is stored.
     pub fn of(claim: &'a Assertion) -> Self {
         Self {
             claim,
             printed: ClaimValue::from(&claim.object).typed(),
             is_text: matches!(claim.object, Object::Text(_) | Object::Reference(_)),
+            unit: claim.meta.get(UNIT_META_KEY).unwrap_or_default().trim(),
         }
     }
 
-    /// The number and the unit that the source gave, as one text, which no conversion changes.
-    /// `None` if `claim` has no number with a unit.
-    pub fn quantity_of(claim: &'a Assertion) -> Option<Self> {
-        let Object::Number(number) = claim.object else {
-            return None;
+    /// The forms that the erasure of `claim` notes.
+    pub fn noted_for(claim: &'a Assertion) -> impl Iterator<Item = Self> {
+        let stored = Self::of(claim);
+        let in_any_unit = (!stored.unit.is_empty()).then(|| stored.with_unit(SOME_UNIT));
+        let forms = [stored.unconverted(), in_any_unit, Some(stored)];
+        forms.into_iter().flatten()
+    }
+
+    /// The forms of which one is noted if `claim` repeats an erased value.
+    pub fn repeated_by(claim: &'a Assertion) -> impl Iterator<Item = Self> {
+        let stored = Self::of(claim);
+        let other_unit = match stored.unit {
+            "" => SOME_UNIT,
+            _ => "",
         };
-        let meta = &claim.meta;
-        let written = (meta.get(WRITTEN_VALUE_META_KEY)).zip(meta.get(WRITTEN_UNIT_META_KEY));
-        let printed = match written {
-            Some((number, unit)) => format!("{number} {unit}"),
-            None => format!("{} {}", number.get(), meta.get(UNIT_META_KEY)?.trim()),
-        };
-        Some(Self {
-            claim,
-            printed,
-            is_text: true,
-        })
+        let with_other_unit = stored.with_unit(other_unit);
+        let forms = [stored.unconverted(), Some(with_other_unit), Some(stored)];
+        forms.into_iter().flatten()
     }
 
     /// The value that is printed like this one in another type, as the text `7` is like the number.
@@ -63,6 +73,24 @@ impl<'a> NotedValue<'a> {
         self.hash(&name.map_or([0; 32], |it| name_note(it).0))
     }
 
+    fn with_unit(&self, unit: &'a str) -> Self {
+        Self {
+            unit,
+            ..self.clone()
+        }
+    }
+
+    fn unconverted(&self) -> Option<Self> {
+        let meta = &self.claim.meta;
+        let number = meta.get(WRITTEN_VALUE_META_KEY)?.parse().ok()?;
+        Some(Self {
+            claim: self.claim,
+            printed: ClaimValue::Number(number).typed(),
+            is_text: false,
+            unit: meta.get(WRITTEN_UNIT_META_KEY)?,
+        })
+    }
+
     fn hash(&self, source: &[u8; 32]) -> RecordId {
         let mut hasher = blake3::Hasher::new_derive_key("stemedb erased value");
         hasher.update(source).update(&[u8::from(self.is_text)]);
@@ -71,6 +99,7 @@ impl<'a> NotedValue<'a> {
             self.claim.predicate.as_str(),
             self.claim.meta.get(PERIOD_META_KEY).unwrap_or_default(),
             &self.printed,
+            self.unit,
         ] {
             let length = text.len() as u64;
             hasher.update(&length.to_le_bytes()).update(text.as_bytes());

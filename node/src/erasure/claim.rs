@@ -1,9 +1,10 @@
 //! Decides which claims go with one that is erased by its id.
 
 use api::database::ClaimView;
+use model::comparison::UNIT_META_KEY;
 use model::editions::{ClaimArchive, EditionMark, cell_of};
 use model::record::CellKey;
-use model::{AgentId, RecordId};
+use model::{AgentId, Assertion, RecordId};
 
 /// A claim that is about to be erased, among the others on its question.
 pub(super) struct ClaimErasure<'a> {
@@ -17,11 +18,16 @@ impl<'a> ClaimErasure<'a> {
         Some(Self { claims, erased })
     }
 
-    /// The other claims with the erased value.
+    /// The other claims with the erased value. In another unit, a number is another value.
     pub(super) fn same_value(&self) -> impl Iterator<Item = &'a ClaimView> {
         let ClaimView { id, assertion, .. } = self.erased;
-        (self.claims.iter())
-            .filter(move |it| it.id != *id && it.assertion.object == assertion.object)
+        let unit = |claim: &'a Assertion| claim.meta.get(UNIT_META_KEY).map(str::trim);
+        self.claims.iter().filter(move |it| {
+            let units = unit(assertion).zip(unit(&it.assertion));
+            it.id != *id
+                && it.assertion.object == assertion.object
+                && units.is_none_or(|(one, other)| one == other)
+        })
     }
 
     /// Whether a claim with the same value goes too. That holds if another import of the source has

@@ -119,8 +119,7 @@ impl Erasures {
 
     /// Notes the value of an imported `claim`, so that later imports of its source leave it out.
     async fn note_value(&self, claim: &Assertion, shown: &ClaimView) -> Result<(), EraseError> {
-        let mut values = vec![NotedValue::of(claim)];
-        values.extend(NotedValue::quantity_of(claim));
+        let values = Vec::from_iter(NotedValue::noted_for(claim));
         let mut hashes = Vec::from_iter(values.iter().map(|it| it.note(signer(shown))));
         hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
         // An edition may have confirmed the claim under another source.

@@ -234,7 +234,7 @@ fn repeats_erased_value(
     ImportedSources { identities, names }: &ImportedSources,
 ) -> bool {
     let name = claim.source_hash.and_then(|id| names.get(&id));
-    let is_noted = |value: NotedValue<'_>| {
+    let is_noted = |value: &NotedValue<'_>| {
         let authors = claim.authors.as_slice().iter();
         let mut keys =
             authors.flat_map(|it| identities.keys(*it).chain(identities.former_keys(*it)));
@@ -244,8 +244,8 @@ fn repeats_erased_value(
                 has_named(Some(it.as_str())) || (notes.has_hash(name_note(it)) && has_named(None))
             })
     };
-    is_noted(NotedValue::of(claim))
-        || (matching == ErasedMatch::AnyType && is_noted(NotedValue::of(claim).retyped()))
-        || NotedValue::quantity_of(claim).is_some_and(is_noted)
+    let takes_any_type = matching == ErasedMatch::AnyType;
+    let mut forms = NotedValue::repeated_by(claim);
+    forms.any(|it| is_noted(&it) || (takes_any_type && is_noted(&it.retyped())))
         || erased_claim_note(claim).is_some_and(|it| notes.has_hash(it))
 }

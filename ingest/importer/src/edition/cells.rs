@@ -185,7 +185,7 @@ impl KnownCell<'_> {
         (claims.iter()).all(|it| stored.contains(&ValueKey(it.facts.value_key)))
     }
 
-    fn values(self) -> impl Iterator<Item = ValueKey> {
+    pub(super) fn values(self) -> impl Iterator<Item = ValueKey> {
         (self.cell.value_keys.iter()).filter_map(|it| ValueKey::from_hex(it))
     }
 }

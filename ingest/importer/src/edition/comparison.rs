@@ -17,7 +17,7 @@ use common::failure::refuse_damaged;
 use common::sorter::SortedEntries;
 use common::text::harmless;
 use host::stop::StopRequest;
-use model::editions::EditionId;
+use model::editions::{EditionId, ValueKey};
 use model::record::{CellKey, ClaimCell, EditionDating};
 use model::{AgentId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -518,8 +518,13 @@ impl ComparedFile {
         known: Option<KnownCell<'_>>,
         verdict: &CellVerdict,
     ) -> Result<(), CommandFailure> {
+        let stored = known.filter(|_| verdict.signs_any());
+        let stored = BTreeSet::from_iter(stored.into_iter().flat_map(KnownCell::values));
         for (claim, fate) in claims.iter().zip(&verdict.fates) {
             self.held.set_fate(claim.facts.number, *fate);
+            if stored.contains(&ValueKey(claim.facts.value_key)) {
+                self.held.note_stored_value(claim.facts.number);
+            }
         }
         self.overruled += verdict.overruled;
         let replaces = !verdict.is_kept && !self.options.add;

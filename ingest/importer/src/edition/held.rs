@@ -2,6 +2,7 @@
 
 use crate::sign::ReadClaim;
 use intake::WrittenCell;
+use model::Assertion;
 use model::editions::{ClaimArchive, ClaimFate};
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
 use tempfile::SpooledTempFile;
@@ -35,6 +36,8 @@ pub(crate) struct HeldClaim {
     pub line: u64,
     pub read: ReadClaim,
     pub fate: HeldFate,
+    /// Whether the source already has the claim's value in its cell.
+    pub has_stored_value: bool,
     /// Approximate size of the claim.
     pub bytes: usize,
 }
@@ -43,7 +46,26 @@ pub(crate) struct HeldClaim {
 #[derive(Debug)]
 pub(crate) struct HeldClaims {
     file: BufWriter<SpooledTempFile>,
-    fates: Vec<HeldFate>,
+    verdicts: Vec<HeldVerdict>,
+}
+
+/// What the comparison has found out about a buffered claim.
+#[derive(Clone, Copy, Debug)]
+struct HeldVerdict {
+    fate: HeldFate,
+    has_stored_value: bool,
+}
+
+impl HeldClaim {
+    /// Another form of the claim, with the same number.
+    pub(crate) fn with(&self, assertion: Assertion) -> Self {
+        let read = ReadClaim {
+            assertion,
+            is_dated: self.read.is_dated,
+            written: WrittenCell::default(),
+        };
+        Self { read, ..*self }
+    }
 }
 
 impl HeldFate {
@@ -66,14 +88,14 @@ impl Default for HeldClaims {
     fn default() -> Self {
         Self {
             file: BufWriter::with_capacity(BUFFER_BYTES, SpooledTempFile::new(MEMORY_BYTES_MAX)),
-            fates: Vec::new(),
+            verdicts: Vec::new(),
         }
     }
 }
 
 impl HeldClaims {
     pub(super) fn len(&self) -> usize {
-        self.fates.len()
+        self.verdicts.len()
     }
 
     /// Buffers a claim, initially marked as changed.
@@ -83,7 +105,10 @@ impl HeldClaims {
         read: &ReadClaim,
         archive: &ClaimArchive,
     ) -> io::Result<()> {
-        self.fates.push(HeldFate::Changed);
+        self.verdicts.push(HeldVerdict {
+            fate: HeldFate::Changed,
+            has_stored_value: false,
+        });
         let (line, is_dated) = (line.to_le_bytes(), [u8::from(read.is_dated)]);
         let [value, list] = [&read.written.value, &read.written.list]
             .map(|it| it.as_deref().unwrap_or_default().as_bytes());
@@ -103,19 +128,25 @@ impl HeldClaims {
     }
 
     pub(crate) fn set_fate(&mut self, number: usize, fate: HeldFate) {
-        if let Some(held) = self.fates.get_mut(number) {
-            *held = fate;
+        if let Some(held) = self.verdicts.get_mut(number) {
+            held.fate = fate;
+        }
+    }
+
+    pub(super) fn note_stored_value(&mut self, number: usize) {
+        if let Some(held) = self.verdicts.get_mut(number) {
+            held.has_stored_value = true;
         }
     }
 
     /// Counts the buffered claims with the given `fate`.
     pub(crate) fn count(&self, fate: HeldFate) -> u64 {
-        self.fates.iter().filter(|it| **it == fate).count() as u64
+        self.verdicts.iter().filter(|it| it.fate == fate).count() as u64
     }
 
     /// Counts the buffered claims that must be sent.
     pub(crate) fn count_changed(&self) -> u64 {
-        self.fates.iter().filter(|it| it.is_sent()).count() as u64
+        self.verdicts.iter().filter(|it| it.fate.is_sent()).count() as u64
     }
 
     /// Reads back the buffered claims that must be sent.
@@ -127,13 +158,13 @@ impl HeldClaims {
         let mut file = BufReader::with_capacity(BUFFER_BYTES, self.file.get_mut());
         let mut entry = Vec::new();
         Ok(self
-            .fates
+            .verdicts
             .iter()
             .enumerate()
             .filter_map(move |(number, held)| {
                 let read = read_entry(&mut file, &mut entry);
                 let damaged = || io::Error::from(io::ErrorKind::InvalidData);
-                (held.is_sent() || read.is_err())
+                (held.fate.is_sent() || read.is_err())
                     .then(|| read.and_then(|()| parse(&entry, number, *held).ok_or_else(damaged)))
             }))
     }
@@ -154,7 +185,7 @@ fn split_text(bytes: &[u8]) -> Option<(Option<String>, &[u8])> {
     Some(((!text.is_empty()).then(|| text.to_owned()), rest))
 }
 
-fn parse(entry: &[u8], number: usize, fate: HeldFate) -> Option<HeldClaim> {
+fn parse(entry: &[u8], number: usize, verdict: HeldVerdict) -> Option<HeldClaim> {
     let (line, rest) = entry.split_first_chunk()?;
     let (is_dated, rest) = rest.split_first()?;
     let (value, rest) = split_text(rest)?;
@@ -168,7 +199,8 @@ fn parse(entry: &[u8], number: usize, fate: HeldFate) -> Option<HeldClaim> {
         number,
         line: u64::from_le_bytes(*line),
         read,
-        fate,
+        fate: verdict.fate,
+        has_stored_value: verdict.has_stored_value,
         bytes: entry.len(),
     })
 }

@@ -1,21 +1,20 @@
 //! Asks the node, by dry runs, which of a file's changed claims it would leave out as erased.
 
+mod forms;
+
 use crate::edition::{HeldClaim, HeldClaims, HeldFate};
 use crate::report::ImportReport;
 use crate::send::{BatchSender, SendItem};
 use crate::sign::{LineSigner, ReadClaim};
 use crate::temporary::no_temporary_file;
-use crate::units::is_unit;
 use crate::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ErasedMatch;
 use common::failure::CommandFailure;
-use host::text_input::composed;
+use forms::{as_text, other_readings};
 use model::Assertion;
 use model::editions::{ClaimArchive, cell_of};
 use model::erasure::RULES_SINCE;
-use model::lens::ClaimValue;
-use model::record::{FiniteNumber, Object, Subject, Text};
-use serde_json::Value;
+use model::record::Subject;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -46,6 +45,15 @@ type ErasedCount = fn(&ImportReport) -> u64;
 /// Counts the erased values, and not the claims about erased subjects.
 const ERASED_VALUES: ErasedCount = |it| it.left_out_cells.len() as u64;
 
+/// What is left out with a claim.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LeftOutExtent {
+    /// Nothing else.
+    Value,
+    /// The later items of its list.
+    List,
+}
+
 /// Signs an import's claims for the node to check, and stores none.
 #[derive(Clone, Copy)]
 pub(super) struct ErasureCheck<'a> {
@@ -65,102 +73,100 @@ impl ErasureCheck<'_> {
             return Ok(());
         }
         let any: ErasedCount = |it| it.summary.erased;
-        for (names, count) in [(&names.of_rows, any), (&names.of_values, ERASED_VALUES)] {
-            if !names.is_empty() {
-                self.leave_out_as(held, count, |read| {
-                    renamed(&read.assertion, names).collect()
-                })?;
-            }
+        self.leave_out_renamed(held, &names.of_rows, any)?;
+        self.leave_out_renamed(held, &names.of_values, ERASED_VALUES)?;
+        if !self.signer.shares.may_have_erased_values {
+            return Ok(());
         }
-        if self.signer.shares.may_have_erased_values {
-            self.leave_out_split(held)?;
-            self.leave_out_other_readings(names, held)?;
-        }
-        Ok(())
-    }
-
-    /// Leaves out the cells that were erased while their column had another type.
-    fn leave_out_other_readings(
-        self,
-        names: &OtherNames,
-        held: &mut HeldClaims,
-    ) -> Result<(), CommandFailure> {
+        let lists = self.erased_forms(held, names, |it| as_text(it, it.written.list.as_deref()))?;
+        self.leave_out(held, &lists, LeftOutExtent::List)?;
+        let texts =
+            self.erased_forms(held, names, |it| as_text(it, it.written.value.as_deref()))?;
+        self.leave_out(held, &texts, LeftOutExtent::Value)?;
         // The text `3.10` may be the erased number 3.1, but it corrects the erased text `3.1`.
         let matching = match self.signer.format >= RULES_SINCE {
             true => ErasedMatch::SameType,
             false => ErasedMatch::AnyType,
         };
-        let client = &self.sender.client.clone().refusing_erased(matching);
         let sender = &BatchSender {
-            client,
+            client: &self.sender.client.clone().refusing_erased(matching),
             ..*self.sender
         };
-        ErasureCheck { sender, ..self }.leave_out_as(held, ERASED_VALUES, |read| {
-            let mut forms = Vec::new();
-            for object in other_readings(read) {
-                let claim = Assertion {
-                    object,
-                    ..read.assertion.clone()
-                };
-                forms.extend(renamed(&claim, &names.of_rows));
-                forms.extend(renamed(&claim, &names.of_values));
-                forms.push(claim);
-            }
-            forms
-        })
+        let parsed = ErasureCheck { sender, ..self }.erased_forms(held, names, other_readings)?;
+        self.leave_out(held, &parsed, LeftOutExtent::Value)
     }
 
-    /// Leaves out the changed claims of which one of the other `forms` is erased.
-    fn leave_out_as(
+    /// Leaves out the changed claims that are erased under one of the other `names` of their row.
+    fn leave_out_renamed(
         self,
         held: &mut HeldClaims,
+        names: &SubjectNames,
         count: ErasedCount,
-        forms: impl Fn(&ReadClaim) -> Vec<Assertion>,
     ) -> Result<(), CommandFailure> {
-        // Each round tries one form of each claim, so that the node counts no claim twice.
-        let (mut round, mut rounds) = (0, 1);
-        while round < rounds {
-            let mut in_form = |mut claim: HeldClaim| {
-                let forms = forms(&claim.read);
-                rounds = rounds.max(forms.len());
-                claim.read.assertion = forms.into_iter().nth(round)?;
+        // Each round tries one name of each row, so that the node counts no claim twice.
+        for round in 0..names.values().map(Vec::len).max().unwrap_or(0) {
+            let rename = |mut claim: HeldClaim| {
+                let other = renamed(&claim.read.assertion, names).nth(round)?;
+                claim.read.assertion = other;
                 Some(claim)
             };
             let mut erased = Vec::new();
-            let tried = changed(held)?.filter_map(|it| it.map(&mut in_form).transpose());
-            for batch in batches(tried) {
-                erased.extend(self.erased_among(&batch?, count)?);
+            for batch in batches(changed(held)?.filter_map(|it| it.map(rename).transpose())) {
+                erased.extend(self.erased_among(&batch?, count, self.sender.report)?);
             }
             for number in erased {
                 held.set_fate(number, HeldFate::Erased);
             }
-            round += 1;
         }
         Ok(())
     }
 
-    /// Leaves out the lists that were erased as one text, before their column was split.
-    fn leave_out_split(self, held: &mut HeldClaims) -> Result<(), CommandFailure> {
-        let unsplit = |mut claim: HeldClaim| {
-            claim.read.assertion.object = object_of(&claim.read.written.list.take()?.into())?;
-            Some(claim)
+    /// Finds the numbers of the changed claims of which one of the other `forms` is erased, under
+    /// any of the `names` of their row.
+    fn erased_forms<F: IntoIterator<Item = Assertion>>(
+        self,
+        held: &mut HeldClaims,
+        names: &OtherNames,
+        forms: impl Fn(&ReadClaim) -> F,
+    ) -> Result<BTreeSet<usize>, CommandFailure> {
+        let trials = |claim: HeldClaim| {
+            let mut all = Vec::new();
+            for form in forms(&claim.read) {
+                all.extend(renamed(&form, &names.of_rows));
+                all.extend(renamed(&form, &names.of_values));
+                all.push(form);
+            }
+            Vec::from_iter(all.into_iter().map(|it| Ok(claim.with(it))))
         };
-        let mut first_items = BTreeSet::new();
-        for batch in batches(changed(held)?.filter_map(|it| it.map(unsplit).transpose())) {
-            first_items.extend(self.erased_among(&batch?, ERASED_VALUES)?);
+        let trials = changed(held)?.flat_map(|it| it.map_or_else(|error| vec![Err(error)], trials));
+        let mut erased = BTreeSet::new();
+        for batch in batches(trials) {
+            erased.extend(self.erased_among(&batch?, ERASED_VALUES, &Mutex::default())?);
         }
-        let mut erased = Vec::from_iter(first_items.iter().copied());
+        Ok(erased)
+    }
+
+    /// Leaves out the claims with these `numbers`, and reports them. A value that the node has was
+    /// not erased, and leaving it out would end it.
+    fn leave_out(
+        self,
+        held: &mut HeldClaims,
+        numbers: &BTreeSet<usize>,
+        extent: LeftOutExtent,
+    ) -> Result<(), CommandFailure> {
+        let mut erased = Vec::new();
         let mut erased_list = None;
-        for claim in changed(held)?.take_while(|_| !first_items.is_empty()) {
+        for claim in changed(held)?.take_while(|_| !numbers.is_empty()) {
             let claim = claim?;
             let archive = ClaimArchive::of(&claim.read.assertion);
             let cell = cell_of(archive.claim());
             let list = Some((claim.line, cell.key()));
-            if first_items.contains(&claim.number) {
-                erased_list = list;
-            } else if list == erased_list {
-                lock(self.sender.report).leave_out_value(cell);
-                erased.push(claim.number);
+            if numbers.contains(&claim.number) || list == erased_list {
+                erased_list = list.filter(|_| extent == LeftOutExtent::List);
+                if !claim.has_stored_value {
+                    lock(self.sender.report).leave_out_value(cell);
+                    erased.push(claim.number);
+                }
             }
         }
         for number in erased {
@@ -189,25 +195,26 @@ impl ErasureCheck<'_> {
         Ok(true)
     }
 
-    /// Finds the numbers of the `claims` that the node would leave out, and reports those. A dry
-    /// run only counts them, so a batch that has some is halved.
+    /// Finds the numbers of the `claims` that the node would leave out, and adds those to
+    /// `report`. A dry run only counts them, so a batch that has some is halved.
     fn erased_among(
         self,
         claims: &[HeldClaim],
         count: ErasedCount,
+        report: &Mutex<ImportReport>,
     ) -> Result<Vec<usize>, CommandFailure> {
         let mut trial = self.dry_run(claims)?;
         if count(&trial) == 0 {
             return Ok(Vec::new());
         }
         if count(&trial) >= claims.len() as u64 {
-            lock(self.sender.report).take_left_out(&mut trial);
+            lock(report).take_left_out(&mut trial);
             return Ok(claims.iter().map(|it| it.number).collect());
         }
         let (first, second) = claims.split_at(claims.len() / 2);
         Ok([
-            self.erased_among(first, count)?,
-            self.erased_among(second, count)?,
+            self.erased_among(first, count, report)?,
+            self.erased_among(second, count, report)?,
         ]
         .concat())
     }
@@ -241,25 +248,6 @@ fn renamed<'a>(claim: &'a Assertion, names: &'a SubjectNames) -> impl Iterator<I
             ..claim.clone()
         })
     })
-}
-
-/// The values that a claim's cell has in columns of other types. The node itself recognises those
-/// that are printed like the claim's.
-fn other_readings(read: &ReadClaim) -> Vec<Object> {
-    let printed = |object: &Object| ClaimValue::from(object).typed();
-    let own = printed(&read.assertion.object);
-    let readings = intake::all_readings(read.written.value.as_ref().unwrap_or(&own), is_unit);
-    let readings = readings.iter().filter_map(object_of);
-    readings.filter(|it| printed(it) != own).collect()
-}
-
-fn object_of(value: &Value) -> Option<Object> {
-    match value {
-        Value::String(text) => Text::new(composed(text)).ok().map(Object::Text),
-        Value::Number(number) => FiniteNumber::new(number.as_f64()?).map(Object::Number),
-        Value::Bool(truth) => Some(Object::Boolean(*truth)),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-    }
 }
 
 /// Groups `claims` into batches, of which none is empty.

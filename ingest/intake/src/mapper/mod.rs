@@ -331,7 +331,7 @@ impl RowMapper {
             let begins_list =
                 reading.statements.len() == before && cell.is_string() && cell != part;
             let written = WrittenCell {
-                value: (is_respelled || is_percent || factor.is_some()).then(|| plain(part)),
+                value: (is_respelled || is_percent).then(|| plain(part)),
                 list: begins_list.then(|| plain(cell)),
             };
             reading.statements.push(CellStatement {
