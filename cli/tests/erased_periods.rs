@@ -780,6 +780,12 @@ fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one(
             let copy = copy_of(&node, &filter);
             assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
         }
+        let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        let [with, without] = [&node, &without_note].map(|database| {
+            database.run(&format!("record erase {} --yes", claim.unwrap()));
+            phones_by_year(database)
+        });
+        assert_eq!(with, without, "{old}, then {new}, erased");
     }
 }
 

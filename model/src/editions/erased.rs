@@ -101,12 +101,22 @@ impl<'s> SourceEditions<'s> {
             };
             let key = question.key();
             let shapes = noted.get(&key).into_iter().flatten();
+            // The claim itself, or the note of its erasure, knows more than an export did.
+            let is_known = |left_out: &ClaimShape| {
+                let mut erased = noted.get(&key).into_iter().flat_map(BTreeMap::keys);
+                own.iter().any(|it| it.has_shape(question, left_out))
+                    || erased.any(|it| {
+                        !it.is_left_out
+                            && it.mark == left_out.mark
+                            && it.validity == left_out.validity
+                    })
+            };
             let shapes = shapes
                 .map(|(shape, note)| (*shape, *note))
                 .filter(|(it, _)| {
                     lineage.import(it.mark.edition).is_some()
                         && lineage.barred(it.mark.edition).is_none()
-                        && !(it.is_left_out && own.iter().any(|own| own.has_shape(question, it)))
+                        && !(it.is_left_out && is_known(it))
                 });
             let barred = self.barred_claims.iter().filter(|(it, _)| *it == key);
             let barred = barred.zip(0_u64..).filter_map(|((_, shape), number)| {
