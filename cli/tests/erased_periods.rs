@@ -740,10 +740,12 @@ fn withdrawing_one_source_of_a_file_with_periods_brings_back_what_it_had_replace
 fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one() {
     let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\
                     [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
-    let periods = ["none", "2020", "2019-2021"];
-    let pairs = periods.map(|old| periods.map(|new| [old, new])).concat();
-    let retracted = ["id", "source_hash"].into_iter().cycle();
-    for ([old, new], retracted) in pairs.into_iter().zip(retracted) {
+    for [old, new, retracted] in [
+        ["2019-2021", "2020", "id"],
+        ["2019-2021", "2020", "source_hash"],
+        ["2020", "none", "id"],
+        ["none", "2020", "source_hash"],
+    ] {
         let node = NodeFolder::start();
         node.write("sources.toml", editions);
         let import = |id, title, period| {
@@ -774,12 +776,10 @@ fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one(
             database.run(&format!("retract {} --key Shop", later.unwrap()));
         }
         let expected = phones_by_year(&without_note);
-        assert!(expected.contains("Old") || retracted == "id", "{expected}");
+        assert!(expected.contains("Old"), "{expected}");
         assert_eq!(phones_by_year(&node), expected, "{old}, then {new}");
-        if old != new {
-            let copy = copy_of(&node, &filter);
-            assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
-        }
+        let copy = copy_of(&node, &filter);
+        assert_eq!(phones_by_year(&copy), expected, "{old}, then {new}");
         let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
         let [with, without] = [&node, &without_note].map(|database| {
             database.run(&format!("record erase {} --yes", claim.unwrap()));

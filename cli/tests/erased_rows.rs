@@ -381,6 +381,21 @@ fn a_stored_item_stays_although_it_can_be_read_as_an_erased_one() {
 }
 
 #[test]
+fn a_converted_item_that_was_erased_takes_no_other_with_it() {
+    let node = NodeFolder::start();
+    let import = |items| {
+        node.write("p.tsv", &format!("id\tv (millions)\nada\t{items}\n"));
+        node.run("import p.tsv --subject p://{id} --header 1 --list v*=;")
+    };
+    import("5");
+    let answer = node.json("query p://ada v");
+    let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", id.unwrap()));
+    assert!(import("5;7").contains("left out 1 record"));
+    assert!(node.prints("show table").contains("p://ada,7000000"));
+}
+
+#[test]
 fn a_stored_correction_outlasts_the_erasure_of_what_it_corrected() {
     for [old, new] in [
         ["v\nada\tAnn", "v\nada\tAnn; Bob"],

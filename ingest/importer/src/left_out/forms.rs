@@ -11,6 +11,7 @@ use model::Assertion;
 use model::comparison::UNIT_META_KEY;
 use model::lens::ClaimValue;
 use model::record::{FiniteNumber, Meta, Object, Text};
+use model::units::WRITTEN_VALUE_META_KEY;
 use serde_json::Value;
 
 /// The claim with `text` as its value, if there is such a text.
@@ -18,6 +19,8 @@ pub(super) fn as_text(read: &ReadClaim, text: Option<&str>) -> Option<Assertion>
     let mut claim = with_value(&read.assertion, object_of(&text?.into())?);
     // A conversion may have changed the unit that the text was stored with.
     claim.meta.remove(UNIT_META_KEY);
+    // The number of a list's first item must not stand for the whole list.
+    claim.meta.remove(WRITTEN_VALUE_META_KEY);
     Some(claim)
 }
 
