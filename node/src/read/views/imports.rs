@@ -78,7 +78,9 @@ pub(crate) async fn next_import(
                 takes_editions,
                 name: register.next_name(&plan.stem, |id, it| imports.is_visible(id, it, false)),
                 latest: latest.transpose()?.flatten(),
-                may_have_erased_values: reader.erasure_notes(ErasureNotes::has_hashes),
+                // A key with prefixes must not learn of erasures outside them.
+                may_have_erased_values: within.prefixes().is_some()
+                    || reader.erasure_notes(ErasureNotes::has_hashes),
                 ..NextImport::default()
             })
         })?;
