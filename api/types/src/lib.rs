@@ -56,9 +56,10 @@ pub const ERASED_REFUSE: &str = "refuse";
 /// Which claims [`ERASED_HEADER`] takes for an erased value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErasedMatch {
-    /// Those whose value is printed like it, as the text `7` is like the number.
+    /// Claims whose value is printed like the erased one, as the text `7` is like the number 7.
     AnyType,
-    /// Those that also have its type. Nodes of releases before format version 5 refuse this.
+    /// Claims that also have the erased value's type. Releases before format version 5 refuse a
+    /// request with this choice.
     SameType,
 }
 

@@ -49,7 +49,7 @@ pub(crate) struct HeldClaims {
     verdicts: Vec<HeldVerdict>,
 }
 
-/// What the comparison has found out about a buffered claim.
+/// The results of comparing a buffered claim with the node's claims.
 #[derive(Clone, Copy, Debug)]
 struct HeldVerdict {
     fate: HeldFate,

@@ -45,10 +45,10 @@ type ErasedCount = fn(&ImportReport) -> u64;
 /// Counts the erased values, and not the claims about erased subjects.
 const ERASED_VALUES: ErasedCount = |it| it.left_out_cells.len() as u64;
 
-/// What is left out with a claim.
+/// The further claims that an import leaves out with an erased one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LeftOutExtent {
-    /// Nothing else.
+    /// No further claim.
     Value,
     /// The later items of its list.
     List,
