@@ -424,6 +424,51 @@ fn a_stored_correction_outlasts_the_erasure_of_what_it_corrected() {
 }
 
 #[test]
+fn an_erasure_takes_or_names_the_value_that_an_earlier_file_stored_in_another_type() {
+    for (cell, flags, fate) in [
+        ("7", "", "also_erased"),
+        ("7", "--unit v=kg", "also_erased"),
+        ("true", "", "also_erased"),
+        ("14.03.1980", "", "same_cell"),
+        ("$5m", "--type v=number", "same_cell"),
+    ] {
+        for [first, second] in [[flags, AS_TEXT], [AS_TEXT, flags]] {
+            let node = NodeFolder::start();
+            let winner = || node.json("query p://ada v")["result"]["answers"][0]["winner"].clone();
+            node.write("p.tsv", &format!("id\tv\nada\t{cell}\n"));
+            let [earlier, later] = [first, second].map(|flags| {
+                node.run(format!("import p.tsv --subject p://{{id}} --header 1 {flags}").trim());
+                winner()["id"].as_str().unwrap().to_owned()
+            });
+            let done = node.json(&format!("record erase {later} --yes"));
+            assert_eq!(done[fate], json!([earlier]), "{cell} {first}: {done}");
+            node.run("import --undo p-2");
+            assert_eq!(winner().is_null(), fate == "also_erased", "{cell} {first}");
+        }
+    }
+}
+
+#[test]
+fn an_erased_number_stays_out_when_its_column_begins_with_words() {
+    let node = NodeFolder::start();
+    let import = |rows: &str| {
+        node.write("p.csv", &format!("id,len_ft\n{rows}"));
+        node.run("import p.csv --subject p://{id} --header 1")
+    };
+    node.add_curator();
+    node.run("predicate set len_ft --unit m --key cat");
+    import("ada,100\nbob,200\n");
+    let winner =
+        |id| node.json(&format!("query p://{id} len_ft"))["result"]["answers"][0]["winner"].clone();
+    let id = winner("ada")["id"].clone();
+    node.run(&format!("record erase {} --yes", id.as_str().unwrap()));
+    import("ada,100\nbob,200\ncy,tall\ndan,short\neve,huge\n");
+    assert_eq!(winner("ada"), Value::Null);
+    assert_eq!(winner("bob")["object"]["value"], 60.96);
+    assert_eq!(winner("cy")["meta"]["unit"], Value::Null);
+}
+
+#[test]
 fn a_crosswalk_quotes_no_erased_value_and_names_no_erased_partner() {
     let [staff, badges] = [
         "1,Ada Okafor,Payments,Leeds\n2,Ben Larsen,Search,Oslo\n3,Chen Wei,Media,Perth\n\

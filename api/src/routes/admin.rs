@@ -83,6 +83,7 @@ pub(crate) async fn erase(
         still_at,
         also_erased: related.also_erased,
         same_value: related.same_value,
+        same_cell: related.same_cell,
         may_count_again: related.may_count_again,
         others_unread: related.are_unread,
         learned_records: Some(learned_records).filter(|count| *count > 0),

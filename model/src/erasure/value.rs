@@ -55,6 +55,14 @@ impl<'a> NotedValue<'a> {
         forms.into_iter().flatten()
     }
 
+    /// Whether `claim` repeats the value of `erased`, in whichever type and cell.
+    pub fn is_repeated(erased: &Assertion, claim: &Assertion) -> bool {
+        NotedValue::repeated_by(claim).any(|form| {
+            let mut noted = NotedValue::noted_for(erased);
+            noted.any(|it| it.printed == form.printed && it.unit == form.unit)
+        })
+    }
+
     /// The value that is printed like this one in another type, as the text `7` is like the number.
     #[must_use]
     pub fn retyped(self) -> Self {

@@ -38,6 +38,8 @@ struct ExaminedClaim {
     copies: Vec<RecordId>,
     /// The claims that have its value, and stay.
     same_value: Vec<RecordId>,
+    /// The claims of its source's other imports that have other values in its cell.
+    same_cell: Vec<RecordId>,
     /// The claims that it had replaced, and that count again.
     not_ended: Vec<RecordId>,
 }
@@ -112,6 +114,7 @@ impl Erasures {
         Ok(RelatedClaims {
             also_erased: named(&examined.copies, usize::MAX),
             same_value: named(&examined.same_value, NAMED_MAX),
+            same_cell: named(&examined.same_cell, NAMED_MAX),
             may_count_again: named(&examined.not_ended, NAMED_MAX),
             are_unread: false,
         })
@@ -217,6 +220,7 @@ impl ExaminedClaim {
             notes: effects.notes(),
             not_ended: effects.not_ended(),
             same_value: same_value.iter().map(|it| it.id).collect(),
+            same_cell: erasure.same_cell().map(|it| it.id).collect(),
             copies,
         })
     }

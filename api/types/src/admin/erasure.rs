@@ -35,6 +35,10 @@ pub struct RecordErasure {
     /// Up to 100 other claims on the question that have the erased value, and are not erased.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
+    /// Up to 100 claims by which other imports of the source have put other values into the cell.
+    /// They are not erased, although one may be the erased value in another format.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub same_cell: Vec<String>,
     /// Up to 100 earlier claims of the source that may count again, since no note can end them,
     /// such as the earlier rows of a series.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -74,6 +78,8 @@ pub struct RelatedClaims {
     pub also_erased: Vec<String>,
     /// The ids of those that stay.
     pub same_value: Vec<String>,
+    /// The ids of the source's other imported values in the cell, which stay.
+    pub same_cell: Vec<String>,
     /// The ids of the replaced claims that may count again, whatever their value.
     pub may_count_again: Vec<String>,
     /// Whether they are unknown, because a record on the question is damaged.

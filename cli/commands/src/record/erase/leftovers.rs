@@ -110,13 +110,21 @@ pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
         "also erased, as copies by the same source:",
     );
     let staying = note(&related.same_value, "NOT erased:");
+    let in_cell = (!related.same_cell.is_empty()).then(|| {
+        format!(
+            "NOT erased: {} that other files of the source had in this cell. Erase any that is the \
+             same value in another format, or an undo may show it:{}",
+            counted(related.same_cell.len() as u64, "value"),
+            list(&related.same_cell)
+        )
+    });
     let unread = related.are_unread.then(|| {
         "NOT checked: a record on the same question is damaged. Copies of the value may stay, and \
          a claim that this one had replaced may count again: query the question once it is repaired"
             .to_owned()
     });
     let revived = revived_note(&related.may_count_again);
-    [erased, staying, revived, unread]
+    [erased, staying, in_cell, revived, unread]
         .into_iter()
         .flatten()
         .collect()

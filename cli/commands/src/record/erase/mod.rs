@@ -31,13 +31,14 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 16] = [
+const FOUND: [&str; 17] = [
     "records",
     "has_later_editions",
     "has_more_records",
     "ends_unchanged_cells",
     "also_erased",
     "same_value",
+    "same_cell",
     "may_count_again",
     "others_unread",
     "kinds",
@@ -341,6 +342,7 @@ impl ErasureAnswer {
             related = RelatedClaims {
                 also_erased: record.also_erased,
                 same_value: record.same_value,
+                same_cell: record.same_cell,
                 may_count_again: record.may_count_again,
                 are_unread: record.others_unread,
             };
