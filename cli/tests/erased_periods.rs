@@ -790,6 +790,43 @@ fn an_export_of_one_source_keeps_its_values_ended_in_the_periods_of_a_later_one(
 }
 
 #[test]
+fn an_export_of_one_source_keeps_its_values_ended_if_a_retraction_does_not_count() {
+    let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\
+                    [New]\nauthor = 'Shop'\ntimestamp = 1970-01-31\n";
+    for retracted in ["id", "source_hash"] {
+        let node = NodeFolder::start();
+        node.write("sources.toml", editions);
+        for [id, title, period] in [
+            ["cy", "Old", "none"],
+            ["ada", "Old", "2019-2021"],
+            ["ada", "New", "2020"],
+        ] {
+            node.write("staff.csv", &format!("id,phone\n{id},{title}\n"));
+            let import = IMPORT.replace("Shop", title);
+            node.run(&format!(
+                "{import} --sources sources.toml --period {period}"
+            ));
+        }
+        let expected = phones_by_year(&node);
+        let answer = node.json("query p://ada phone --valid-at 2020-06-01");
+        let later = answer["result"]["answers"][0]["winner"][retracted].as_str();
+        let retraction = node.json(&format!("retract {} --key Shop", later.unwrap()));
+        assert_ne!(phones_by_year(&node), expected);
+        node.run(&format!(
+            "retract {} --key Shop",
+            retraction["id"].as_str().unwrap()
+        ));
+        assert_eq!(phones_by_year(&node), expected);
+        let copy = copy_of(&node, &format!("--source {}", source_of_phone(&node, "cy")));
+        assert_eq!(
+            phones_by_year(&copy),
+            expected.replace("New", "-"),
+            "{retracted}"
+        );
+    }
+}
+
+#[test]
 fn an_export_of_one_source_warns_of_the_earlier_rows_of_a_series() {
     let node = NodeFolder::start();
     let editions = "[Old]\nauthor = 'Shop'\ntimestamp = 1970-01-11\n\

@@ -44,6 +44,17 @@ pub(super) fn count_ended(client: &NodeClient, cells: &ReplacedCells) -> Result<
     Ok(ended)
 }
 
+/// The claims on a question that a retraction in force takes back, or whose source it withdraws.
+pub(super) fn retracted_on(
+    client: &NodeClient,
+    question: &[String; 2],
+) -> Result<BTreeSet<RecordId>, ClientError> {
+    let page = read_claims(client, question, "any", None)?;
+    let excluded = listed(&page, "/result/answers/0/excluded");
+    let retracted = excluded.filter(|it| text(it, "/retracted_by").is_some());
+    Ok(retracted.filter_map(|it| id_at(it, "/claim/id")).collect())
+}
+
 impl QuestionVerdicts {
     fn note_replaced(&mut self, page: &Value) {
         for excluded in listed(page, "/result/answers/0/excluded") {
@@ -53,19 +64,8 @@ impl QuestionVerdicts {
         }
     }
 
-    fn of(client: &NodeClient, [subject, predicate]: &[String; 2]) -> Result<Self, ClientError> {
-        let read = |time: &str, cursor: Option<&str>| {
-            let terms = [
-                ("subject", subject.as_str()),
-                ("predicate", predicate),
-                ("lens", "none"),
-                ("aliases", "follow"),
-                ("valid_at", time),
-            ];
-            let terms = terms.into_iter().chain(cursor.map(|it| ("cursor", it)));
-            let terms = Vec::from_iter(terms.map(|(name, value)| (name, value.to_owned())));
-            client.get_in_turn("/v1/query", &terms)?.taken()
-        };
+    fn of(client: &NodeClient, question: &[String; 2]) -> Result<Self, ClientError> {
+        let read = |time: &str, cursor: Option<&str>| read_claims(client, question, time, cursor);
         let mut verdicts = Self::default();
         let mut periods = read("each", None)?;
         loop {
@@ -87,6 +87,25 @@ impl QuestionVerdicts {
         (verdicts.replaced).extend(overall.replaced.difference(&verdicts.counting));
         Ok(verdicts)
     }
+}
+
+/// Reads all claims on a question, at a `time` as the parameter `valid_at` takes it.
+fn read_claims(
+    client: &NodeClient,
+    [subject, predicate]: &[String; 2],
+    time: &str,
+    cursor: Option<&str>,
+) -> Result<Value, ClientError> {
+    let terms = [
+        ("subject", subject.as_str()),
+        ("predicate", predicate),
+        ("lens", "none"),
+        ("aliases", "follow"),
+        ("valid_at", time),
+    ];
+    let terms = terms.into_iter().chain(cursor.map(|it| ("cursor", it)));
+    let terms = Vec::from_iter(terms.map(|(name, value)| (name, value.to_owned())));
+    client.get_in_turn("/v1/query", &terms)?.taken()
 }
 
 fn id_at(value: &Value, path: &str) -> Option<RecordId> {

@@ -3,7 +3,7 @@
 //! The whole export is kept in a temporary file, since a source or a rule may precede its claims,
 //! and the order of the lines must not change.
 
-use super::differences::{count_ended, count_revived};
+use super::differences::{count_ended, count_revived, retracted_on};
 use super::lines::{ExportLine, ExportLines, ExportWriter};
 use super::replaced::ReplacedCells;
 use super::selection::PartSelection;
@@ -114,6 +114,9 @@ impl ExportPart {
             |key: &str| AgentId::from_hex(key).is_some_and(|it| judges.contains(&KeyStart::of(it)));
         for (number, line) in (0..).zip(ExportLines::of_node(spool)) {
             let mut line = line?;
+            if matches!(line, ExportLine::Notice(_)) {
+                replaced.drop_retracted(|question| retracted_on(client, question))?;
+            }
             // The other filters take all of a source's claims in a cell, or none.
             if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
                 replaced.take(number, envelope, &selection);

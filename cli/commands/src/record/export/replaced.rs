@@ -11,6 +11,7 @@ use model::erasure::{ClaimShape, ErasureNote, KeyStart};
 use model::record::{CellKey, TableEdition, Validity};
 use model::{AgentId, Assertion, RecordBody, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::ClientError;
 
 /// The cells of the selected claims, and the claims that may have replaced them.
 #[derive(Default)]
@@ -23,18 +24,21 @@ pub(super) struct ReplacedCells {
     left_out: BTreeSet<ErasureNote>,
     /// The left-out claims that may not count, since they or their sources have a retraction.
     withdrawn: Vec<WithdrawnClaim>,
-    /// The shapes of the left-out claims that may not be in force.
-    uncertain: BTreeSet<ErasureNote>,
+    /// The shapes of the left-out claims that are not in force.
+    lapsed: BTreeSet<ErasureNote>,
+    /// The questions on which a retraction names a left-out claim or its source.
+    doubted: BTreeSet<[String; 2]>,
     /// The imported claims on each question that has a selected one.
     imported: BTreeMap<[String; 2], Vec<ImportedClaim>>,
 }
 
 struct ImportedClaim {
+    id: RecordId,
     is_selected: bool,
     cell: CellKey,
     mark: EditionMark,
     validity: Validity,
-    /// The note with the claim's shape, if the claim is left out and certainly in force.
+    /// The note with the claim's shape, if the claim is left out and in force.
     shape: Option<ErasureNote>,
 }
 
@@ -84,17 +88,20 @@ impl ReplacedCells {
                     && claim.authors.as_slice().iter().any(is_of_author);
                 if let Some(mark) = mark.filter(|_| is_rival) {
                     let shape = shape_note(claim, &archive).filter(|_| !is_selected);
-                    let is_certain = claim.lifecycle.is_active()
-                        && selection.has_edition(mark.edition)
-                        && !may_be_retracted();
-                    self.uncertain.extend(shape.filter(|_| !is_certain));
+                    let replaces =
+                        claim.lifecycle.is_active() && selection.has_edition(mark.edition);
+                    self.lapsed.extend(shape.filter(|_| !replaces));
+                    if shape.is_some() && may_be_retracted() {
+                        self.doubted.insert(question.clone());
+                    }
                     let claims = self.imported.entry(question.clone()).or_default();
                     claims.push(ImportedClaim {
+                        id: id(),
                         is_selected,
                         cell,
                         mark,
                         validity: claim.validity,
-                        shape: shape.filter(|_| is_certain),
+                        shape: shape.filter(|_| replaces),
                     });
                 }
                 if is_selected {
@@ -127,6 +134,21 @@ impl ReplacedCells {
         }
     }
 
+    /// Lets the left-out claims that are retracted end nothing in other periods. `retracted` lists
+    /// those of a question, since only a node knows whether a retraction counts.
+    pub(super) fn drop_retracted(
+        &mut self,
+        retracted: impl Fn(&[String; 2]) -> Result<BTreeSet<RecordId>, ClientError>,
+    ) -> Result<(), ClientError> {
+        for question in std::mem::take(&mut self.doubted) {
+            let retracted = retracted(&question)?;
+            for claim in self.imported.get_mut(&question).into_iter().flatten() {
+                (self.lapsed).extend(claim.shape.take_if(|_| retracted.contains(&claim.id)));
+            }
+        }
+        Ok(())
+    }
+
     /// The questions on which a left-out imported claim may have outdated a selected one.
     pub(super) fn outdated(&self) -> impl Iterator<Item = &[String; 2]> {
         self.imported.iter().filter_map(|(question, claims)| {
@@ -137,9 +159,9 @@ impl ReplacedCells {
         })
     }
 
-    /// Whether an earlier export has brought `note`, for a claim that may no longer be in force.
+    /// Whether an earlier export has brought `note`, for a claim that is no longer in force.
     pub(super) fn is_outdated(&self, note: &str) -> bool {
-        ErasureNote::parse(note).is_some_and(|it| self.uncertain.contains(&it))
+        ErasureNote::parse(note).is_some_and(|it| self.lapsed.contains(&it))
     }
 
     /// The notes that the export needs.
