@@ -109,6 +109,7 @@ impl<'a> TableGuesses<'a> {
     }
 
     /// Sets each column's unit from the suffix of its name, unless its stored numbers have no unit.
+    /// A column that begins with words or blanks gets it only if numbers are stored for it.
     pub(super) fn units(
         &mut self,
         mapping: &mut Mapping,
@@ -116,6 +117,9 @@ impl<'a> TableGuesses<'a> {
     ) -> Result<(), CommandFailure> {
         for named in mapping.named_units(table) {
             let stored = self.claims_on(&named.predicate, &mapping.subject)?;
+            if !named.has_numbers && !stored.has_numbers {
+                continue;
+            }
             let [column, unit] = [&named.column, named.unit.as_str()];
             if stored.has_bare_numbers {
                 self.notes.push(format!(

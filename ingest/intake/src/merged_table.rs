@@ -82,7 +82,7 @@ impl Mapping {
         {
             mapping.missing.push(DUMPED_NULL.to_owned());
         }
-        for named in mapping.named_units(table) {
+        for named in (mapping.named_units(table).into_iter()).filter(|it| it.has_numbers) {
             mapping.columns.entry(named.column).or_default().unit = Some(named.unit);
         }
         let column = |name: &str| table.columns.iter().find(|it| is_same_name(it, name));

@@ -51,7 +51,7 @@ const COUNTED: [&str; 16] = [
     "staff", "worker", "job", "student", "teacher", "faculty",
 ];
 
-/// A column of numbers whose name ends in a unit.
+/// A column whose name ends in a unit.
 #[derive(Debug)]
 pub struct NamedUnit {
     /// The column name that ends in a unit, such as `elevation_ft`.
@@ -60,10 +60,12 @@ pub struct NamedUnit {
     pub predicate: String,
     /// The unit, as a template for the column's rule.
     pub unit: Template,
+    /// Whether most values in the column's first rows are numbers.
+    pub has_numbers: bool,
 }
 
 impl Mapping {
-    /// Finds the numeric columns whose names end in a unit and that have no unit yet.
+    /// Finds the columns whose names end in a unit and that have no unit yet.
     pub fn named_units(&self, table: &Table) -> Vec<NamedUnit> {
         if self.unit.is_some() || self.predicate.is_some() || table.has_claims() {
             return Vec::new();
@@ -76,8 +78,8 @@ impl Mapping {
                 let rule = self.rule(column, &table.columns);
                 let is_open = rule.unit.is_none() && rule.scale.is_none();
                 Some(NamedUnit {
-                    unit: Template::parse(unit)
-                        .filter(|_| is_open && has_numbers(table, column))?,
+                    unit: Template::parse(unit).filter(|_| is_open)?,
+                    has_numbers: has_numbers(table, column),
                     column: column.to_owned(),
                     predicate: rule.predicate.unwrap_or(heading.predicate),
                 })
