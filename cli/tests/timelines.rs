@@ -209,18 +209,22 @@ fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
         is_refused.then_some(()).ok_or(body)
     };
     // A query waits for the index like a search. That wait ends after a second, which a busy
-    // machine may exceed, so each attempt has a claim that no read has asked for.
-    let is_refused_at_once = |subject: &str| {
-        store(subject);
-        (clients.iter()).all(|it| refused(it, "/v1/query", Some(subject)).is_ok())
-    };
-    let mut subjects = ["note://a", "note://b", "note://c", "note://d"].into_iter();
-    assert!(subjects.any(is_refused_at_once));
+    // machine may exceed, so each attempt has a key for one claim that no read has asked for.
+    for is_named in [false, true] {
+        let is_refused_at_once = |attempt| {
+            let subject = format!("note://{is_named}/{attempt}");
+            let clients = cluster.clients_with(&[&format!("read {subject}")]);
+            store(&subject);
+            let named = is_named.then_some(subject.as_str());
+            (clients.iter()).all(|it| refused(it, "/v1/query", named).is_ok())
+        };
+        assert!((0..4).any(is_refused_at_once), "named: {is_named}");
+    }
     for client in &clients {
         for path in ["/v1/query", "/v1/search"] {
             until("the vector is refused", || refused(client, path, None));
             let found = get(client, path, "vector=1,0,0");
-            assert!(found.to_string().contains("note://a"));
+            assert!(found.to_string().contains("note://"));
         }
     }
 }
