@@ -1,4 +1,5 @@
 //! Tells a release build its commit. Other builds do without, so that a commit rebuilds nothing.
+//! Links a debug build so that it starts quickly.
 //!
 //! Cargo compiles a whole package again after its build script has run, so this one has no library.
 
@@ -11,10 +12,19 @@ fn main() {
     if let Some(commit) = given.or_else(checked_out) {
         println!("cargo::rustc-env=STEMEDB_BUILD_COMMIT={commit}");
     }
+    // The tests start the program thousands of times, and an unoptimised one has 600,000 addresses
+    // to relocate. Programs that ship stay position-independent.
+    if is("PROFILE", "debug") && is("CARGO_CFG_TARGET_ENV", "gnu") {
+        println!("cargo::rustc-link-arg-bins=-no-pie");
+    }
+}
+
+fn is(variable: &str, value: &str) -> bool {
+    env::var(variable).is_ok_and(|it| it == value)
 }
 
 fn checked_out() -> Option<String> {
-    if env::var("PROFILE").ok()? != "release" {
+    if !is("PROFILE", "release") {
         return None;
     }
     // Sources that were unpacked inside another repository do not have its commit.

@@ -56,11 +56,16 @@ const EXIT_CODES: &str = "Exit codes:
 ///
 /// Returns the text to print instead of running a command: the help, the version, or a usage error.
 pub(super) fn parse(
-    arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+    arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Result<CliArguments, clap::Error> {
-    let mut command = command();
-    let matches = command.try_get_matches_from_mut(arguments);
-    let mut matches = matches.map_err(|error| with_present_commands(error, &mut command))?;
+    let arguments = Vec::<OsString>::from_iter(arguments.into_iter().map(Into::into));
+    // Only a message needs the help, which is slow to build.
+    let matches = CliArguments::command().try_get_matches_from(&arguments);
+    let mut matches = matches.or_else(|_| {
+        let mut command = command();
+        let matches = command.try_get_matches_from_mut(&arguments);
+        matches.map_err(|error| with_present_commands(error, &mut command))
+    })?;
     let origin = |flag| match matches.value_source(flag) {
         Some(ValueSource::CommandLine) => AddressOrigin::Flag,
         Some(ValueSource::EnvVariable) => AddressOrigin::Environment,
@@ -72,7 +77,7 @@ pub(super) fn parse(
     };
     let open_prefix = open_prefix(&matches);
     let parsed = CliArguments::from_arg_matches_mut(&mut matches);
-    let mut parsed = parsed.map_err(|error| error.format(&mut command))?;
+    let mut parsed = parsed.map_err(|error| error.format(&mut command()))?;
     parsed.at.origins = origins;
     parsed.open_prefix = open_prefix;
     if let CliCommand::Merge(merge) = &parsed.command
