@@ -117,7 +117,8 @@ impl<'a> TableGuesses<'a> {
     ) -> Result<(), CommandFailure> {
         for named in mapping.named_units(table) {
             let stored = self.claims_on(&named.predicate, &mapping.subject)?;
-            if !named.has_numbers && !stored.has_numbers {
+            // Cells like `600 g` have units of their own.
+            if !named.has_numbers && (named.has_digits || !stored.has_numbers) {
                 continue;
             }
             let [column, unit] = [&named.column, named.unit.as_str()];

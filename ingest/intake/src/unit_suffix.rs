@@ -3,8 +3,9 @@
 use crate::guess::{COLUMNS_EXAMINED_MAX, has_numbers};
 use crate::heading::snake_case;
 use crate::mapping::Mapping;
+use crate::marks::may_be_missing;
 use crate::table::Table;
-use crate::template::Template;
+use crate::template::{Template, cell, plain};
 
 /// Name suffixes that are always a unit, whichever word they follow.
 const SUFFIXES: [&str; 14] = [
@@ -62,6 +63,8 @@ pub struct NamedUnit {
     pub unit: Template,
     /// Whether most values in the column's first rows are numbers.
     pub has_numbers: bool,
+    /// Whether most of those values have digits, as `600 g` has.
+    pub has_digits: bool,
 }
 
 impl Mapping {
@@ -80,12 +83,23 @@ impl Mapping {
                 Some(NamedUnit {
                     unit: Template::parse(unit).filter(|_| is_open)?,
                     has_numbers: has_numbers(table, column),
+                    has_digits: has_digits(table, column),
                     column: column.to_owned(),
                     predicate: rule.predicate.unwrap_or(heading.predicate),
                 })
             });
         named.collect()
     }
+}
+
+fn has_digits(table: &Table, column: &str) -> bool {
+    let texts = table
+        .sample()
+        .filter_map(|row| cell(row, column).map(plain));
+    let (with, without): (Vec<_>, Vec<_>) = texts
+        .filter(|text| !may_be_missing(text))
+        .partition(|text| text.contains(|letter: char| letter.is_ascii_digit()));
+    with.len() > without.len()
 }
 
 fn suffix(name: &str) -> Option<&'static str> {
