@@ -25,7 +25,7 @@ pub(super) fn count_revived(
     selection: &PartSelection<'_>,
     cells: &ReplacedCells,
 ) -> Result<u64, ClientError> {
-    let mut revived = BTreeSet::new();
+    let mut revived = BTreeSet::from_iter(cells.added_again());
     for question in BTreeSet::from_iter(selection.restated().chain(cells.outdated())) {
         let replaced = QuestionVerdicts::of(client, question)?.replaced.into_iter();
         revived.extend(replaced.filter(|id| selection.has_record(id)));

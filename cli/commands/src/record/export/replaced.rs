@@ -6,8 +6,9 @@
 use super::selection::PartSelection;
 use api_types::json::parse_envelope;
 use model::canonical::{canonical_bytes, id_of};
-use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
+use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, ValueKey, cell_of};
 use model::erasure::{ClaimShape, ErasureNote, KeyStart};
+use model::lens::ClaimValue;
 use model::record::{CellKey, TableEdition, Validity};
 use model::{AgentId, Assertion, RecordBody, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,7 @@ struct ImportedClaim {
     cell: CellKey,
     mark: EditionMark,
     validity: Validity,
+    value: ValueKey,
     /// The note with the claim's shape, if the claim is left out and in force.
     shape: Option<ErasureNote>,
 }
@@ -53,6 +55,15 @@ impl ImportedClaim {
             false => self.shape.is_some(),
         };
         !is_ended && self.overlaps(earlier)
+    }
+
+    /// Whether this claim adds the value of `earlier` again, and so takes its place in their cell.
+    fn adds_again(&self, earlier: &Self) -> bool {
+        self.mark.role == ClaimRole::Adds
+            && self.mark.edition > earlier.mark.edition
+            && self.cell == earlier.cell
+            && self.value == earlier.value
+            && self.validity == earlier.validity
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -101,6 +112,7 @@ impl ReplacedCells {
                         cell,
                         mark,
                         validity: claim.validity,
+                        value: ValueKey::of(ClaimValue::from(&claim.object)),
                         shape: shape.filter(|_| replaces),
                     });
                 }
@@ -156,6 +168,19 @@ impl ReplacedCells {
                 claims.iter().partition(|it| it.is_selected);
             let is_outdated = |own: &&ImportedClaim| left_out.iter().any(|it| it.may_outdate(own));
             selected.iter().any(is_outdated).then_some(question)
+        })
+    }
+
+    /// The selected claims whose values a left-out claim has added again.
+    pub(super) fn added_again(&self) -> impl Iterator<Item = RecordId> {
+        self.imported.values().flat_map(|claims| {
+            let is_added_again = |own: &&ImportedClaim| {
+                claims
+                    .iter()
+                    .any(|it| !it.is_selected && it.adds_again(own))
+            };
+            let selected = claims.iter().filter(|it| it.is_selected);
+            selected.filter(is_added_again).map(|it| it.id)
         })
     }
 
