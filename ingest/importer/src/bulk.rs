@@ -11,6 +11,7 @@ use common::failure::CommandFailure;
 use common::progress::SharedProgress;
 use host::stop::StopRequest;
 use model::{InputRefusal, RefusalCode};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -65,8 +66,29 @@ pub fn read_claims(
 pub fn send_envelopes(
     client: &NodeClient,
     dry_run: bool,
-    mut envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
+    envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
 ) -> Result<Vec<RefusedLine>, CommandFailure> {
+    Ok(deliver(client, dry_run, envelopes)?.take_refused())
+}
+
+/// Finds the erased subjects among those of the numbered `envelopes`, and stores nothing.
+///
+/// # Errors
+///
+/// Fails if [`send_envelopes`] would.
+pub fn erased_subjects(
+    client: &NodeClient,
+    envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
+) -> Result<BTreeSet<String>, CommandFailure> {
+    let client = &client.clone().refusing_erased_subjects();
+    Ok(deliver(client, true, envelopes)?.erased_subjects)
+}
+
+fn deliver(
+    client: &NodeClient,
+    dry_run: bool,
+    mut envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
+) -> Result<ImportReport, CommandFailure> {
     let report = Mutex::new(ImportReport::default());
     let sender = BatchSender {
         client,
@@ -84,7 +106,7 @@ pub fn send_envelopes(
             batch.push(SendItem { line, payload });
         }
         if batch.is_empty() {
-            return Ok(lock(&report).take_refused());
+            return Ok(std::mem::take(&mut lock(&report)));
         }
         sender.deliver(batch)?;
     }

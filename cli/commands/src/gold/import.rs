@@ -6,7 +6,7 @@ use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_pre
 use crate::import::ImportPrinter;
 use api_types::answer::Receipt;
 use importer::TableOptions;
-use importer::bulk::{read_claims, send_envelopes};
+use importer::bulk::{erased_subjects, read_claims, send_envelopes};
 use importer::claim::UnsignedClaim;
 use importer::report::RefusedLine;
 use importer::units::UnitConverter;
@@ -43,6 +43,9 @@ pub struct ImportGold {
     /// Keeps the key's earlier gold standards on the questions that the table names
     #[arg(long)]
     pub add: bool,
+    /// Stores the rows of erased subjects too
+    #[arg(long)]
+    pub allow_erased: bool,
     /// Checks everything and shows what would change, but stores nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -62,6 +65,8 @@ type GoldRow = (u64, GoldStandard);
 struct GoldChanges {
     created: Vec<GoldRow>,
     existing: u64,
+    /// The number of values that are left out, since their subjects are erased.
+    erased: u64,
     /// Earlier gold standards to retract, each with the number of a table line on the same
     /// question.
     replaced: Vec<(u64, RecordId)>,
@@ -129,7 +134,14 @@ impl ImportGold {
         }
         // Store nothing if a row is invalid: an incomplete list would mark true claims as wrong.
         report_refusals(&unread, "nothing is stored", console)?;
-        let changes = self.changes(client, &key, questions)?;
+        let erased = match self.allow_erased {
+            true => 0,
+            false => leave_out_erased(client, &key, &mut questions)?,
+        };
+        let changes = GoldChanges {
+            erased,
+            ..self.changes(client, &key, questions)?
+        };
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
                 authors: authors.clone(),
@@ -227,6 +239,7 @@ impl ImportGold {
                 "existing": changes.existing,
                 "replaced": replaced,
                 "empty": empty,
+                "erased": changes.erased,
                 "differing": differing.collect::<Vec<_>>(),
                 "dry_run": self.dry_run,
             })))?);
@@ -239,6 +252,12 @@ impl ImportGold {
             let rows = counted(empty, "row");
             console.line(format_args!("left out: {rows} without a value"))?;
         }
+        if changes.erased > 0 {
+            console.line(format_args!(
+                "left out: {} of subjects that an operator has erased; --allow-erased stores them",
+                counted(changes.erased, "value")
+            ))?;
+        }
         for warning in differing_warnings(&changes.differing) {
             console.line(console.paint(TextTone::Warning, &warning))?;
         }
@@ -250,6 +269,21 @@ impl ImportGold {
         };
         Ok(console.line(console.paint(TextTone::Dim, next))?)
     }
+}
+
+/// Removes the questions about erased subjects, and returns the number of their values.
+fn leave_out_erased(
+    client: &NodeClient,
+    key: &NamedKey,
+    questions: &mut BTreeMap<QuestionName, Vec<GoldRow>>,
+) -> Result<u64, CommandFailure> {
+    let firsts = questions.values().filter_map(|rows| rows.first());
+    let of_subject = BTreeMap::from_iter(firsts.map(|row| (&row.1.subject, row)));
+    let trials = of_subject.into_values();
+    let trials = trials.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), key));
+    let erased = erased_subjects(client, trials)?;
+    let left_out = questions.extract_if(.., |(subject, _), _| erased.contains(subject));
+    Ok(left_out.map(|(_, rows)| rows.len() as u64).sum())
 }
 
 /// Builds warnings for the first few questions with conflicting rows, followed by advice.
