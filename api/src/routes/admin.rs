@@ -86,6 +86,7 @@ pub(crate) async fn erase(
         same_cell: related.same_cell,
         may_count_again: related.may_count_again,
         others_unread: related.are_unread,
+        changed_key: related.changed_key,
         learned_records: Some(learned_records).filter(|count| *count > 0),
         in_files_of: files.nodes,
         not_purged_at: files.earlier_release,

@@ -17,7 +17,7 @@ pub use note::{
     ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, table_note,
 };
 pub use rule::{CoveredRecord, ErasureRule, NameDigest, named_subjects};
-pub use value::NotedValue;
+pub use value::{ErasedRows, NotedValue};
 
 /// The format version from which nodes carry out rules, and editions list the cells that they
 /// replace.

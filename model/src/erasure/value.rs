@@ -1,7 +1,8 @@
 //! The hashes by which a cluster remembers that a source's value in a cell was erased.
 //!
 //! A claim repeats an erased value if it is printed alike, unless both have units and these differ.
-//! A number that an import has converted also counts as its file had it.
+//! A number that an import has converted also counts as its file had it. If other rows of the cell
+//! keep the value, as in a series, the note names the erased row too.
 
 use super::name_note;
 use crate::comparison::UNIT_META_KEY;
@@ -9,10 +10,26 @@ use crate::lens::ClaimValue;
 use crate::record::Object;
 use crate::timeline::PERIOD_META_KEY;
 use crate::units::{WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY};
-use crate::{AgentId, Assertion, RecordId};
+use crate::{AgentId, Assertion, RecordId, ValidTime};
 
 /// Stands for whichever unit an erased value had.
 const SOME_UNIT: &str = "\0";
+
+/// The rows of a cell in which a value is erased.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErasedRows {
+    /// Any row.
+    All,
+    /// The rows with the claim's validity.
+    OfValidity,
+    /// The rows with the claim's validity and timestamp.
+    OfDate,
+}
+
+impl ErasedRows {
+    /// All variants, from the widest to the narrowest.
+    pub const EACH: [Self; 3] = [Self::All, Self::OfValidity, Self::OfDate];
+}
 
 /// One form of the value of a claim in its cell, as a note names it.
 #[derive(Clone, Debug)]
@@ -22,6 +39,7 @@ pub struct NotedValue<'a> {
     is_text: bool,
     /// Empty for a value without a unit.
     unit: &'a str,
+    rows: ErasedRows,
 }
 
 impl<'a> NotedValue<'a> {
@@ -32,6 +50,7 @@ impl<'a> NotedValue<'a> {
             printed: ClaimValue::from(&claim.object).typed(),
             is_text: matches!(claim.object, Object::Text(_) | Object::Reference(_)),
             unit: claim.meta.get(UNIT_META_KEY).unwrap_or_default().trim(),
+            rows: ErasedRows::All,
         }
     }
 
@@ -70,6 +89,12 @@ impl<'a> NotedValue<'a> {
         Self { is_text, ..self }
     }
 
+    /// The value in these `rows` of its cell.
+    #[must_use]
+    pub fn in_rows(self, rows: ErasedRows) -> Self {
+        Self { rows, ..self }
+    }
+
     /// The hash for the source that has the key `signer`.
     pub fn note(&self, signer: AgentId) -> RecordId {
         self.hash(&signer.0)
@@ -96,6 +121,7 @@ impl<'a> NotedValue<'a> {
             printed: ClaimValue::Number(number).typed(),
             is_text: false,
             unit: meta.get(WRITTEN_UNIT_META_KEY)?,
+            rows: self.rows,
         })
     }
 
@@ -111,6 +137,19 @@ impl<'a> NotedValue<'a> {
         ] {
             let length = text.len() as u64;
             hasher.update(&length.to_le_bytes()).update(text.as_bytes());
+        }
+        if self.rows != ErasedRows::All {
+            let validity = self.claim.validity;
+            hasher.update(
+                &validity
+                    .from()
+                    .map_or(i64::MIN, ValidTime::ms)
+                    .to_le_bytes(),
+            );
+            hasher.update(&validity.to().map_or(i64::MAX, ValidTime::ms).to_le_bytes());
+        }
+        if self.rows == ErasedRows::OfDate {
+            hasher.update(&self.claim.timestamp.ms().to_le_bytes());
         }
         RecordId(*hasher.finalize().as_bytes())
     }

@@ -1,21 +1,39 @@
 //! Decides which claims go with one that is erased by its id.
 
 use api::database::ClaimView;
-use model::editions::{ClaimArchive, EditionMark, cell_of};
-use model::erasure::NotedValue;
+use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
+use model::erasure::{ErasedRows, NotedValue};
 use model::record::CellKey;
 use model::{AgentId, RecordId};
+use std::collections::BTreeMap;
 
 /// A claim that is about to be erased, among the others on its question.
 pub(super) struct ClaimErasure<'a> {
     claims: &'a [ClaimView],
     pub(super) erased: &'a ClaimView,
+    /// What a claim in the cell must share with the erased one to stand for the same row of a file.
+    rows: ErasedRows,
 }
 
 impl<'a> ClaimErasure<'a> {
     pub(super) fn of(claims: &'a [ClaimView], id: RecordId) -> Option<Self> {
         let erased = claims.iter().find(|it| it.id == id)?;
-        Some(Self { claims, erased })
+        let in_cell = claims.iter().filter(|it| is_imported_beside(erased, it));
+        let rows = rows_of(in_cell);
+        Some(Self {
+            claims,
+            erased,
+            rows,
+        })
+    }
+
+    /// The rows in which later imports must leave the value out: all, unless another row keeps it.
+    pub(super) fn noted_rows(&self) -> ErasedRows {
+        let is_other_row = |it| is_imported_beside(self.erased, it) && !self.is_of_row(it);
+        match self.same_value().any(is_other_row) {
+            true => self.rows,
+            false => ErasedRows::All,
+        }
     }
 
     /// The other claims with the erased value.
@@ -28,9 +46,7 @@ impl<'a> ClaimErasure<'a> {
     pub(super) fn same_cell(&self) -> impl Iterator<Item = &'a ClaimView> {
         let edition = |claim| mark(claim).map(|it| it.edition);
         self.claims.iter().filter(move |it| {
-            self.is_imported_into_cell(it)
-                && edition(it) != edition(self.erased)
-                && !self.has_value(it)
+            self.is_of_row(it) && edition(it) != edition(self.erased) && !self.has_value(it)
         })
     }
 
@@ -39,9 +55,9 @@ impl<'a> ClaimErasure<'a> {
     }
 
     /// Whether a claim with the same value goes too. That holds if another import of the source has
-    /// put the value into the cell with it, or if the source has ended the value with it.
+    /// had the value in that row, or if the source has ended the value with it.
     pub(super) fn is_copy(&self, claim: &ClaimView) -> bool {
-        self.is_imported_into_cell(claim) || self.is_spent_end(claim)
+        self.is_of_row(claim) || self.is_spent_end(claim)
     }
 
     fn is_of_source(&self, claim: &ClaimView) -> bool {
@@ -51,18 +67,53 @@ impl<'a> ClaimErasure<'a> {
     /// Whether a claim with the same value ends it, and will have no claim left to end.
     fn is_spent_end(&self, claim: &ClaimView) -> bool {
         let is_active = |it: &ClaimView| it.assertion.lifecycle.is_active();
-        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_imported_into_cell(it);
+        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_of_row(it);
         claim.is_end()
             && is_active(self.erased)
             && self.is_of_source(claim)
             && !self.same_value().any(stays)
     }
 
-    fn is_imported_into_cell(&self, claim: &ClaimView) -> bool {
-        mark(claim).and(mark(self.erased)).is_some()
-            && self.is_of_source(claim)
-            && cell_key(claim) == cell_key(self.erased)
+    /// Whether an import of the source has signed `claim` for the row of the erased one.
+    fn is_of_row(&self, claim: &ClaimView) -> bool {
+        let has_validity = claim.assertion.validity == self.erased.assertion.validity;
+        is_imported_beside(self.erased, claim)
+            && match self.rows {
+                ErasedRows::All => true,
+                ErasedRows::OfValidity => has_validity,
+                ErasedRows::OfDate => has_validity && signed_ms(claim) == signed_ms(self.erased),
+            }
     }
+}
+
+/// Whether one source has imported both claims into one cell.
+fn is_imported_beside(one: &ClaimView, other: &ClaimView) -> bool {
+    mark(one).and(mark(other)).is_some()
+        && one.assertion.authors == other.assertion.authors
+        && cell_key(one) == cell_key(other)
+}
+
+/// Finds what tells the rows of a file apart, among the imported claims in a `cell`. A file has
+/// several rows there if it is a series, or has periods without names.
+fn rows_of<'a>(cell: impl Iterator<Item = &'a ClaimView>) -> ErasedRows {
+    let mut rows = ErasedRows::All;
+    let mut first_of_edition = BTreeMap::new();
+    for (claim, mark) in cell.filter_map(|it| Some((it, mark(it)?))) {
+        let first = *first_of_edition.entry(mark.edition).or_insert(claim);
+        if mark.role == ClaimRole::Extends || signed_ms(claim) != signed_ms(first) {
+            return ErasedRows::OfDate;
+        }
+        if mark.role == ClaimRole::Adds || claim.assertion.validity != first.assertion.validity {
+            rows = ErasedRows::OfValidity;
+        }
+    }
+    rows
+}
+
+/// The timestamp that a claim was signed with, although an edition may have confirmed it since.
+pub(super) fn signed_ms(claim: &ClaimView) -> u64 {
+    let confirmed = claim.confirmed.as_ref();
+    confirmed.map_or(claim.assertion.timestamp.ms(), |it| it.timestamp)
 }
 
 pub(super) fn mark(claim: &ClaimView) -> Option<EditionMark> {

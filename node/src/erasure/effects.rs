@@ -4,7 +4,7 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
-use crate::erasure::notes::{DatedNotes, is_imported, name_of};
+use crate::erasure::notes::{DatedNotes, decision_note, is_imported, name_of};
 use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
 use crate::erasure::replaced::QuestionErasure;
@@ -16,12 +16,12 @@ use api::database::{
 };
 use api_types::admin::RelatedClaims;
 use model::editions::{EditionId, erased_claim_note};
-use model::erasure::{ErasureNote, NotedValue, claim_note, name_note};
+use model::erasure::{ErasedRows, ErasureNote, NotedValue, claim_note, name_note};
 use model::identities::Identities;
 use model::lens::Rule;
-use model::record::{Import, TableEdition};
+use model::record::{Import, KeyLink, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
-use resolve::error::ContextError;
+use resolve::error::{ContextError, to_client_error};
 use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
 use storage::reference::ReferenceKind;
@@ -34,6 +34,8 @@ pub(super) const NAMED_MAX: usize = 100;
 struct ExaminedClaim {
     erased: ClaimView,
     notes: DatedNotes,
+    /// The rows of its cell in which later imports must leave its value out.
+    rows: ErasedRows,
     /// The claims that are erased with it.
     copies: Vec<RecordId>,
     /// The claims that have its value, and stay.
@@ -74,8 +76,25 @@ impl Erasures {
             self.keep_ended(id, record).await?;
         } else if let RecordBody::Epoch(_) = body {
             self.keep_ended(id, record).await?;
+        } else if let Some(KeyLink { key, .. }) = body.view() {
+            // The effect of a link is all that it holds, so it cannot outlast the erasure.
+            let is_in_force = self.is_link_in_force(id, key).await.map_err(not_read)?;
+            return Ok(RelatedClaims {
+                changed_key: is_in_force.then(|| key.to_string()),
+                ..RelatedClaims::default()
+            });
         }
         Ok(RelatedClaims::default())
+    }
+
+    async fn is_link_in_force(&self, id: RecordId, key: AgentId) -> Result<bool, ReadError> {
+        let view = ReadView::as_is(&self.gatherer)?;
+        let ruled = view.rulings(Stamp::MAX);
+        let read = view.read_store(move |reader, caches| {
+            let found = (caches.identities).links(reader, |it| it.rests_on(key, id, &ruled));
+            found.map_err(|error| to_client_error(&error))
+        });
+        read.await
     }
 
     async fn erase_related_claims(
@@ -99,11 +118,14 @@ impl Erasures {
         };
         Box::pin(self.note_all(examined.notes)).await?;
         if is_imported(claim) {
-            Box::pin(self.note_value(claim, &examined.erased)).await?;
+            Box::pin(self.note_value(claim, &examined.erased, examined.rows)).await?;
         } else if self.has_rules() {
             // The cluster itself has the claim's tombstone, so this takes no room for orders.
             let note = ErasureNote::Hash(claim_note(id));
             self.spread(&BTreeSet::from([note])).await?;
+        }
+        if let Some(hash) = decision_note(claim) {
+            self.note(ErasureNote::Hash(hash)).await?;
         }
         for copy in &examined.copies {
             Box::pin(self.erase_embeddings(*copy)).await?;
@@ -116,13 +138,18 @@ impl Erasures {
             same_value: named(&examined.same_value, NAMED_MAX),
             same_cell: named(&examined.same_cell, NAMED_MAX),
             may_count_again: named(&examined.not_ended, NAMED_MAX),
-            are_unread: false,
+            ..RelatedClaims::default()
         })
     }
 
     /// Notes the value of an imported `claim`, so that later imports of its source leave it out.
-    async fn note_value(&self, claim: &Assertion, shown: &ClaimView) -> Result<(), EraseError> {
-        let values = Vec::from_iter(NotedValue::noted_for(claim));
+    async fn note_value(
+        &self,
+        claim: &Assertion,
+        shown: &ClaimView,
+        rows: ErasedRows,
+    ) -> Result<(), EraseError> {
+        let values = Vec::from_iter(NotedValue::noted_for(claim).map(|it| it.in_rows(rows)));
         let mut hashes = Vec::from_iter(values.iter().map(|it| it.note(signer(shown))));
         hashes.extend(erased_claim_note(claim).filter(|_| !self.has_rules()));
         // An edition may have confirmed the claim under another source.
@@ -218,6 +245,7 @@ impl ExaminedClaim {
         Some(Self {
             erased: erasure.erased.clone(),
             notes: effects.notes(),
+            rows: erasure.noted_rows(),
             not_ended: effects.not_ended(),
             same_value: same_value.iter().map(|it| it.id).collect(),
             same_cell: erasure.same_cell().map(|it| it.id).collect(),

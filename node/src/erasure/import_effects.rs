@@ -54,6 +54,7 @@ pub(super) async fn effects_of_import(
             ..QueryPlan::every(Rule::None.into())
         };
         plan.filter.agent = Some(signer);
+        plan.selection.follow_aliases = true;
         let mut has_more = needs_search(&editions.lineage, edition);
         while has_more {
             let editions = Arc::clone(&editions);

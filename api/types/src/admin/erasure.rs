@@ -47,6 +47,11 @@ pub struct RecordErasure {
     /// of its value may stay, and a claim that it had replaced may count again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub others_unread: bool,
+    /// For a key link that was in force: its key, whose records now count as if the link had never
+    /// been signed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub changed_key: Option<String>,
     /// How many records of learned models this request also erased, because they contained
     /// something that no other claim states. If there were any, run learning again.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,7 +76,7 @@ pub struct RecordErasure {
     pub in_backups_until_ms: Option<u64>,
 }
 
-/// The other claims that have the value of an erased one; see [`RecordErasure`].
+/// The other claims that the erasure of a record bears on; see [`RecordErasure`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RelatedClaims {
     /// The ids of those that are erased too.
@@ -84,6 +89,8 @@ pub struct RelatedClaims {
     pub may_count_again: Vec<String>,
     /// Whether they are unknown, because a record on the question is damaged.
     pub are_unread: bool,
+    /// The key whose records count differently, since the erased record was a link in force.
+    pub changed_key: Option<String>,
 }
 
 /// The records that one request erases.

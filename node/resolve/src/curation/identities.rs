@@ -126,6 +126,18 @@ impl StoredLinks {
         requests.chain(unanswered.requests(key)).collect()
     }
 
+    /// Whether `key` would have another identity, other former keys or another state without the
+    /// link `id`.
+    pub fn rests_on(&self, key: AgentId, id: RecordId, ruled: &AuthorStanding) -> bool {
+        let all = self.until(ruled, Stamp::MAX);
+        let others = Vec::from_iter(all.iter().filter(|it| it.id != id).cloned());
+        let [with, without] = [all, others].map(|links| {
+            let it = Identities::of(&links, ruled);
+            (it.identity(key), it.former_keys(key), it.state(key))
+        });
+        with != without
+    }
+
     fn answered_until(&self, as_of: Stamp) -> &[KnownLink] {
         let accepted = self.answered.partition_point(|it| it.received_at <= as_of);
         self.answered.split_at(accepted).0

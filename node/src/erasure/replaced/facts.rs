@@ -1,6 +1,6 @@
 //! What an erasure needs to know about each claim on a question.
 
-use crate::erasure::claim::{mark, signer};
+use crate::erasure::claim::{mark, signed_ms, signer};
 use api::database::ClaimView;
 use model::Assertion;
 use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
@@ -64,8 +64,7 @@ impl<'a> ClaimFacts<'a> {
 
     /// The timestamp as it was signed, whichever an edition has given to the claim since.
     pub(super) fn signed_ms(&self) -> u64 {
-        let confirmed = self.view.confirmed.as_ref();
-        confirmed.map_or(self.body().timestamp.ms(), |it| it.timestamp)
+        signed_ms(self.view)
     }
 
     /// Whether nothing but the claims after it keeps the claim from having its effect.

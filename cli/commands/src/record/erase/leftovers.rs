@@ -123,8 +123,16 @@ pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
          a claim that this one had replaced may count again: query the question once it is repaired"
             .to_owned()
     });
+    let key = related.changed_key.as_deref().map(|key| {
+        format!(
+            "NOT kept: the key {} now counts as if this link had never been signed. If it was \
+             revoked, block it with `stemedb agent block KEY --since TIME`; if it had joined a \
+             source, link it again",
+            harmless(key)
+        )
+    });
     let revived = revived_note(&related.may_count_again);
-    [erased, staying, in_cell, revived, unread]
+    [erased, staying, in_cell, revived, unread, key]
         .into_iter()
         .flatten()
         .collect()

@@ -31,7 +31,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 17] = [
+const FOUND: [&str; 18] = [
     "records",
     "has_later_editions",
     "has_more_records",
@@ -41,6 +41,7 @@ const FOUND: [&str; 17] = [
     "same_cell",
     "may_count_again",
     "others_unread",
+    "changed_key",
     "kinds",
     "predicates",
     "ids",
@@ -211,17 +212,19 @@ impl EraseCommand {
         let mut answer = ask(target.request())?;
         let named =
             leftovers::history_note(&answer.report.named_in_history, &self.more_flags(client));
-        if !is_preview && !self.no_wait {
+        if !is_preview {
             let poll = || {
                 ask(SubjectErasureRequest {
                     progress: true,
                     ..SubjectErasureRequest::default()
                 })
             };
-            answer = ErasureAnswer::read(
-                until_done(answer, poll, || obstacles(client), console)?,
-                true,
-            )?;
+            // Only a poll says which nodes still have data.
+            let last = match self.no_wait {
+                true => answer.with_progress(poll()?.json),
+                false => until_done(answer, poll, || obstacles(client), console)?,
+            };
+            answer = ErasureAnswer::read(last, true)?;
         }
         if console.is_json {
             return Ok(console.json(&answer.json)?);
@@ -278,6 +281,7 @@ impl EraseCommand {
         answer: &ErasureAnswer,
         console: &mut CommandConsole<'_>,
     ) -> std::io::Result<()> {
+        let is_under_way = answer.status == "under_way";
         let status = answer.status.replace('_', " ");
         let related = leftovers::related_notes(&answer.related);
         let answer = &answer.report;
@@ -308,7 +312,7 @@ impl EraseCommand {
                 "backups may hold the erased data until {}; to rewrite them now, add --backups",
                 time(until_ms.next_multiple_of(60_000))
             )),
-            None if self.backups && left_at(answer).is_empty() => {
+            None if self.backups && !is_under_way && left_at(answer).is_empty() => {
                 console.line("if a node makes backups, they no longer hold the erased records")?;
                 console.line(NOT_REWRITTEN)
             }
@@ -345,6 +349,7 @@ impl ErasureAnswer {
                 same_cell: record.same_cell,
                 may_count_again: record.may_count_again,
                 are_unread: record.others_unread,
+                changed_key: record.changed_key,
             };
             let report = SubjectErasure {
                 learned_records: record.learned_records.unwrap_or(0),
@@ -363,6 +368,15 @@ impl ErasureAnswer {
             report,
             related,
         })
+    }
+
+    /// A `later` response, with this one's description of the erased records.
+    fn with_progress(&self, mut later: Value) -> Value {
+        if let Some(fields) = later.as_object_mut() {
+            let found = (FOUND.iter()).filter_map(|name| Some((*name, self.json.get(name)?)));
+            fields.extend(found.map(|(name, value)| (name.to_owned(), value.clone())));
+        }
+        later
     }
 }
 
@@ -424,16 +438,11 @@ fn until_done(
     }
     bar.iter()
         .for_each(indicatif::ProgressBar::finish_and_clear);
-    if let Some(last) = answer.json.as_object_mut() {
-        let found = FOUND
-            .iter()
-            .filter_map(|name| Some((*name, first.json.get(name)?)));
-        last.extend(found.map(|(name, value)| (name.to_owned(), value.clone())));
-        if first.status != "already_erased" {
-            last.insert("status".to_owned(), "erased".into());
-        }
+    let mut last = first.with_progress(answer.json);
+    if let Some(fields) = (last.as_object_mut()).filter(|_| first.status != "already_erased") {
+        fields.insert("status".to_owned(), "erased".into());
     }
-    Ok(answer.json)
+    Ok(last)
 }
 
 /// Whether the node is known to run a release that does not note the effects of erased records.
