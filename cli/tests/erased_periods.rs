@@ -5,7 +5,7 @@ use crate::erased_editions::{
 };
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use crate::support::{claim, copy_folder, key};
+use crate::support::{claim, client, copy_folder, get, key};
 use api_types::json::envelope_json;
 use model::record::Authors;
 use model::{AgentId, acceptance};
@@ -59,6 +59,61 @@ fn an_erasure_names_the_earlier_row_of_a_series() {
     let old = id_of_value(&node, "old");
     let said = node.run("record erase --import staff-2 --yes");
     assert!(said.contains("NOT ended") && said.contains(&old), "{said}");
+}
+
+#[test]
+fn erasing_an_import_names_a_value_that_it_had_replaced_through_an_alias() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "ada,old", "");
+    let old = id_of_value(&node, "old");
+    import(&node, "eve,new", "");
+    node.run("alias add p://ada p://eve --key cat");
+    let done = node.json("record erase --import staff-2 --yes");
+    assert_eq!(done["may_count_again"], json!([old]));
+}
+
+#[test]
+fn erasing_a_row_of_a_cell_leaves_the_other_rows_with_its_value() {
+    for (is_series, first_rows) in [(true, 3), (true, 2), (false, 3), (false, 2)] {
+        let node = NodeFolder::start();
+        let line = |(year, value)| {
+            let [from, to] = [year, year + 1].map(|year| format!("{year}-01-01"));
+            let mut claim = match is_series {
+                true => json!({"published": from}),
+                false => json!({"valid_from": from, "valid_to": to}),
+            };
+            claim["subject"] = json!("p://ada");
+            claim["predicate"] = json!("phone");
+            claim["source"] = json!("Shop");
+            claim["object"] = json!({"type": "Text", "value": value});
+            format!("{claim}\n")
+        };
+        let import = |rows| {
+            let lines = (2019..).zip(["a", "b", "a"]).map(line).take(rows);
+            node.write("staff.jsonl", &String::from_iter(lines));
+            node.run("import staff.jsonl")
+        };
+        let id_in = |day: &str| {
+            let answer = node.json(&format!("query p://ada phone --valid-at {day}"));
+            let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
+            id.unwrap().to_owned()
+        };
+        import(1);
+        let early = id_in("2019-06-01");
+        import(first_rows);
+        import(3);
+        let late = id_in("2021-06-01");
+        let done = node.json(&format!("record erase {early} --yes"));
+        assert_eq!(done["same_value"], json!([late]), "{is_series}: {done}");
+        assert_eq!(id_in("2021-06-01"), late);
+        assert!(import(3).contains("left out 1 record"), "{is_series}");
+        assert!(phones_by_year(&node).ends_with('a'), "{is_series}");
+
+        node.run(&format!("record erase {} --yes", id_in("2021-06-01")));
+        assert!(import(3).contains("left out 2 records"), "{is_series}");
+        assert!(!node.prints("record export").contains(r#""value":"a""#));
+    }
 }
 
 /// The phone of `p://ada` in the years 2019 to 2021, with a dash for none.
@@ -417,6 +472,25 @@ fn a_kept_claim_of_an_unlinked_key_still_ends_a_value_for_another_period() {
     assert!(!counts("") && !counts(&of_source));
     node.run("import --undo staff-3");
     assert!(counts("") && counts(&of_source));
+}
+
+#[test]
+fn erasing_a_key_link_names_the_key_only_if_the_link_was_in_force() {
+    for is_linked in [false, true] {
+        let node = NodeFolder::start();
+        import(&node, "ada,old", "");
+        node.run("identity join Shop --key-dir second");
+        let listed = node.json("identity list --key-dir second");
+        let second = listed["keys"][0]["agent_id"].as_str().unwrap();
+        if is_linked {
+            node.run(&format!("identity link {second} --key Shop"));
+        }
+        let url = format!("{}/v1/identities?key={second}", node.node.url);
+        let found: Value = get(&client(), &url).1.parse().unwrap();
+        let link = found["links"][0]["id"].as_str().unwrap();
+        let said = node.run(&format!("record erase {link} --yes"));
+        assert_eq!(said.contains(second), is_linked, "{said}");
+    }
 }
 
 #[test]
@@ -835,6 +909,19 @@ fn an_export_of_one_source_warns_of_the_earlier_rows_of_a_series() {
     let rows = "id,by,on,phone\nada,Old,2019-01-01,a\nada,New,2020-01-01,b\ncy,Old,2019-01-01,c\n";
     node.write("staff.csv", rows);
     node.run(&(IMPORT.replace("Shop", "{by}") + " --date {on} --sources sources.toml"));
+    let export = format!("record export --source {}", source_of_phone(&node, "cy"));
+    assert!(node.warns(&export).contains("1 claim that left-out claims"));
+}
+
+#[test]
+fn an_export_of_one_source_warns_of_a_value_that_a_later_one_has_added_again() {
+    let node = NodeFolder::start();
+    let editions = "[Old]\nauthor = 'Shop'\n[New]\nauthor = 'Shop'\n";
+    node.write("sources.toml", editions);
+    for (rows, source) in [("ada,a\ncy,c", "Old"), ("ada,a", "New --add")] {
+        node.write("staff.csv", &format!("id,phone\n{rows}\n"));
+        node.run(&(IMPORT.replace("Shop", source) + " --sources sources.toml"));
+    }
     let export = format!("record export --source {}", source_of_phone(&node, "cy"));
     assert!(node.warns(&export).contains("1 claim that left-out claims"));
 }

@@ -466,6 +466,44 @@ fn an_erased_number_stays_out_when_its_column_begins_with_words() {
     assert_eq!(winner("ada"), Value::Null);
     assert_eq!(winner("bob")["object"]["value"], 60.96);
     assert_eq!(winner("cy")["meta"]["unit"], Value::Null);
+    let said = import("bob,60 m\ncy,2 ft\n");
+    assert!(said.contains("has numbers with units"), "{said}");
+}
+
+#[test]
+fn an_erased_decision_is_not_signed_again_from_the_corrections_of_a_merge() {
+    let files = [
+        ("a.csv", "id,city\n1,Riga\n2,Oslo\n"),
+        ("b.csv", "id,age\n1,30\n"),
+    ];
+    let node = merged(&files, "--on id");
+    node.run("decide merged://1 city Graz --reason said");
+    node.run("merge");
+    let answer = node.json("query merged://1 city");
+    let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", decision.unwrap()));
+    let entry = "[[decision]]\nsubject = 'merged://2'\npredicate = 'city'\n\
+                 values = ['Bath']\nreason = 'moved'\n";
+    let file = read(&node, "merged.corrections.toml");
+    node.write("merged.corrections.toml", &format!("{file}\n{entry}"));
+    assert!(node.run("merge").contains("an operator has erased it"));
+    assert_eq!(rows_with(&node, "Bath"), ["merged://2"]);
+    assert!(!node.prints("record export").contains("Graz"));
+    assert!(!read(&node, "merged.corrections.toml").contains("Graz"));
+}
+
+#[test]
+fn a_table_of_gold_standards_leaves_an_erased_subject_out() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write("gold.csv", "id,city\nada,Riga\nbob,Oslo\n");
+    let import = "gold import gold.csv --subject p://{id} --header 1";
+    node.run("assert p://ada city Riga");
+    node.run("record erase --subject p://ada --yes");
+    let counts = node.json(import);
+    assert_eq!([&counts["created"], &counts["erased"]], [1, 1]);
+    assert!(!node.prints("record export").contains("Riga"));
+    assert_eq!(node.json(&format!("{import} --allow-erased"))["created"], 1);
 }
 
 #[test]
@@ -521,7 +559,7 @@ fn a_claim_that_was_erased_by_its_id_is_left_out_of_the_next_import_of_its_file(
 
 #[test]
 fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
-    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let [file, keys] = ["people.csv", "keys"].map(|name| cluster.folder().join(name));
     std::fs::write(&file, "id,city\nada,Riga\nbob,Oslo\n").unwrap();
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
@@ -555,5 +593,17 @@ fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
     }
     assert!(!cluster.done(0, &["record", "export"]).contains("p://ada"));
     until("the nodes agree", || cluster.rested());
+
+    cluster.kill(2);
+    let erase = "record erase --prefix p://bob --yes --no-wait --backups";
+    let erase = Vec::from_iter(erase.split(' '));
+    until(
+        "the erasure is ordered, and the node that is down is named",
+        || {
+            let said = String::from_utf8(cluster.command(0, &erase).stdout).unwrap();
+            assert!(!said.contains("no longer hold"), "{said}");
+            said.contains("may still be on").then_some(()).ok_or(said)
+        },
+    );
     cluster.stop();
 }

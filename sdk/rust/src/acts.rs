@@ -5,7 +5,7 @@ use api_types::acts::{ACTS_PATH, ActDrafts, ActRequest, AffectedClaim, ShownActE
 use api_types::answer::ShownPeriod;
 use api_types::request::RequestBody as _;
 use ed25519_dalek::SigningKey;
-use model::acts::DraftedClaim;
+use model::acts::{ActDraft, DraftedClaim};
 use serde::Serialize;
 use serde_json::json;
 
@@ -85,6 +85,18 @@ impl NodeClient {
             request.cursor = drafts.cursor;
             sent = records;
         }
+    }
+
+    /// Returns the first records that an act would sign, and stores nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`NodeClient::act`] if the act is rejected or a request fails.
+    pub fn draft(&self, request: &ActRequest) -> Result<ActDraft, ClientError> {
+        let request = request.clone().dated(self.zone().clone());
+        let act = request.clone().check()?.act;
+        let drafts = self.drafts(&request)?;
+        drafts.verified(&act).map_err(ClientError::WrongDrafts)
     }
 
     fn drafts(&self, request: &ActRequest) -> Result<ActDrafts, ClientError> {

@@ -10,6 +10,7 @@ use super::output::WrittenTable;
 use super::past::{self, PastPairs};
 use crate::rule::{self, RecordedRule, WrittenRule};
 use host::text_input;
+use importer::ErasedScope;
 use merging::aliases::{AliasKind, NamePair, NameRelation, names};
 use merging::{
     KeptSubjects, KnownRows, MatchedRows, MergeTarget, PlanConsent, PlanFile, PublishedRows,
@@ -314,7 +315,7 @@ impl<'a> CorrectionTarget<'a> {
         Ok(())
     }
 
-    /// Signs the new corrections, except those of erased subjects. Returns their number.
+    /// Signs the new corrections, except those that are erased. Returns their number.
     pub(super) fn apply(
         &self,
         mut new: NewCorrections,
@@ -331,8 +332,20 @@ impl<'a> CorrectionTarget<'a> {
         }
         rule::sign_written(new.rules, writer, self.database.keys)?;
         new.decisions.retain(|it| !published.is_erased(&it.subject));
-        (new.decisions.iter()).try_for_each(|it| it.sign(writer))?;
-        Ok((count + new.decisions.len()) as u64)
+        let allows_erased = self.database.allow_erased == Some(ErasedScope::All);
+        for decision in &new.decisions {
+            if !allows_erased && decision.is_erased(writer)? {
+                warn(&harmless(&format!(
+                    "passed over the decision on {} {} in the corrections: an operator has erased \
+                     it",
+                    decision.subject, decision.predicate
+                )));
+            } else {
+                decision.sign(writer)?;
+                count += 1;
+            }
+        }
+        Ok(count as u64)
     }
 
     /// The corrections that count for the merged table.

@@ -3,10 +3,11 @@
 use super::past::{self, PastPairs};
 use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{ClaimObject, Decimal, DecisionList, ListedDecision};
+use importer::bulk::send_envelopes;
 use merging::aliases::AliasWriter;
 use model::acts::ActKind;
 use serde::{Deserialize, Serialize};
-use signing::no_curator;
+use signing::{no_curator, refused, signed_line};
 use std::collections::BTreeMap;
 use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
@@ -191,6 +192,25 @@ impl WrittenDecision {
 
     /// Signs the decision as the writer's own.
     pub(super) fn sign(&self, writer: &AliasWriter<'_>) -> Result<(), CommandFailure> {
+        let done = writer.client.act(&self.request(writer), &writer.key.secret);
+        done.map(drop).map_err(|error| not_decided(error, writer))
+    }
+
+    /// Whether an operator has erased this decision. The node is asked by a dry run.
+    pub(super) fn is_erased(&self, writer: &AliasWriter<'_>) -> Result<bool, CommandFailure> {
+        let client = &writer.client.clone().refusing_erased_subjects();
+        let draft = client.draft(&self.request(writer));
+        let draft = draft.map_err(|error| not_decided(error, writer))?;
+        let lines = draft.claims.into_iter().map(|it| {
+            let (_, line) =
+                signed_line(it.claim.into(), &writer.key).map_err(|why| refused(&why))?;
+            Ok((0, line))
+        });
+        let refusals = send_envelopes(client, true, lines)?;
+        Ok(refusals.iter().any(|it| it.code == "erased"))
+    }
+
+    fn request(&self, writer: &AliasWriter<'_>) -> ActRequest {
         let values = self.values.iter().cloned().map(|value| RequestedValue {
             unit: (self.unit.clone()).filter(|_| matches!(value, WrittenValue::Number(_))),
             object: match value {
@@ -203,7 +223,7 @@ impl WrittenDecision {
         let has_bounds = self.valid_from.or(self.valid_to).is_some();
         let period = self.period.clone().unwrap_or_else(|| "all".to_owned());
         let agent = writer.key.agent_id();
-        let request = ActRequest {
+        ActRequest {
             predicate: Some(self.predicate.clone()),
             values: Some(values.collect()),
             period: (!has_bounds).then_some(period),
@@ -211,12 +231,6 @@ impl WrittenDecision {
             valid_to: self.valid_to,
             reason: Some(self.reason.clone()),
             ..ActRequest::new(ActKind::Decide, agent, writer.time, &self.subject)
-        };
-        match writer.client.act(&request, &writer.key.secret) {
-            Err(ClientError::Problem {
-                code: Some(code), ..
-            }) if code == "not_curator" => Err(no_curator("nothing is decided", &writer.key)),
-            done => Ok(done.map(drop)?),
         }
     }
 
@@ -240,5 +254,14 @@ impl WrittenDecision {
             &self.predicate,
             [self.valid_from, self.valid_to],
         )
+    }
+}
+
+fn not_decided(error: ClientError, writer: &AliasWriter<'_>) -> CommandFailure {
+    match error {
+        ClientError::Problem {
+            code: Some(code), ..
+        } if code == "not_curator" => no_curator("nothing is decided", &writer.key),
+        other => other.into(),
     }
 }
