@@ -116,6 +116,26 @@ fn erasing_a_row_of_a_cell_leaves_the_other_rows_with_its_value() {
     }
 }
 
+#[test]
+fn a_later_claim_is_a_copy_only_if_its_validity_overlaps() {
+    for (from, fate) in [("2011-01-01", "also_erased"), ("2020-01-01", "same_value")] {
+        let node = NodeFolder::start();
+        let [early, late] =
+            [["2010-01-01", "2012-01-01"], [from, "2030-01-01"]].map(|[from, to]| {
+                let claim = json!({
+                    "subject": "p://ada", "predicate": "phone", "source": "Shop",
+                    "object": {"type": "Text", "value": "a"}, "valid_from": from, "valid_to": to,
+                });
+                node.write("staff.jsonl", &format!("{claim}\n"));
+                node.run("import staff.jsonl");
+                let answer = node.json(&format!("query p://ada phone --valid-at {from}"));
+                answer["result"]["answers"][0]["winner"]["id"].clone()
+            });
+        let done = node.json(&format!("record erase {} --yes", early.as_str().unwrap()));
+        assert_eq!(done[fate], json!([late]), "{done}");
+    }
+}
+
 /// The phone of `p://ada` in the years 2019 to 2021, with a dash for none.
 fn phones_by_year(node: &NodeFolder) -> String {
     let phones = (2019..=2021).map(|year| {

@@ -18,8 +18,7 @@ pub(super) struct ClaimErasure<'a> {
 impl<'a> ClaimErasure<'a> {
     pub(super) fn of(claims: &'a [ClaimView], id: RecordId) -> Option<Self> {
         let erased = claims.iter().find(|it| it.id == id)?;
-        let in_cell = claims.iter().filter(|it| is_imported_beside(erased, it));
-        let rows = rows_of(in_cell);
+        let rows = rows_beside(erased, claims);
         Some(Self {
             claims,
             erased,
@@ -93,9 +92,10 @@ fn is_imported_beside(one: &ClaimView, other: &ClaimView) -> bool {
         && cell_key(one) == cell_key(other)
 }
 
-/// Finds what tells the rows of a file apart, among the imported claims in a `cell`. A file has
-/// several rows there if it is a series, or has periods without names.
-fn rows_of<'a>(cell: impl Iterator<Item = &'a ClaimView>) -> ErasedRows {
+/// Finds what tells rows apart, among the imported `claims` in the cell of the `erased` one. A cell
+/// has several rows if it is a series, or has periods without names.
+fn rows_beside(erased: &ClaimView, claims: &[ClaimView]) -> ErasedRows {
+    let cell = claims.iter().filter(|it| is_imported_beside(erased, it));
     let mut rows = ErasedRows::All;
     let mut first_of_edition = BTreeMap::new();
     for (claim, mark) in cell.filter_map(|it| Some((it, mark(it)?))) {
@@ -103,7 +103,9 @@ fn rows_of<'a>(cell: impl Iterator<Item = &'a ClaimView>) -> ErasedRows {
         if mark.role == ClaimRole::Extends || signed_ms(claim) != signed_ms(first) {
             return ErasedRows::OfDate;
         }
-        if mark.role == ClaimRole::Adds || claim.assertion.validity != first.assertion.validity {
+        let validity = claim.assertion.validity;
+        let is_apart = validity.overlap(erased.assertion.validity).is_none();
+        if mark.role == ClaimRole::Adds || validity != first.assertion.validity || is_apart {
             rows = ErasedRows::OfValidity;
         }
     }
