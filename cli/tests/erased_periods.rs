@@ -117,6 +117,27 @@ fn erasing_a_row_of_a_cell_leaves_the_other_rows_with_its_value() {
 }
 
 #[test]
+fn a_value_to_which_the_source_has_returned_outlasts_the_erasure_of_its_first_claim() {
+    let node = NodeFolder::start();
+    let import = |(year, phone)| {
+        node.write(
+            "staff.csv",
+            &format!("id,on,phone\nada,{year}-01-01,{phone}\n"),
+        );
+        node.run(&format!("{IMPORT} --date {{on}}"));
+        node.json("query p://ada phone")["result"]["answers"][0]["winner"].clone()
+    };
+    let [first, _, last] = [(2019, "a"), (2020, "b"), (2021, "a")].map(import);
+    let done = node.json(&format!(
+        "record erase {} --yes",
+        first["id"].as_str().unwrap()
+    ));
+    assert_eq!(done["same_value"], json!([last["id"]]));
+    assert_eq!(import((2022, "a"))["object"]["value"], "a");
+    assert_eq!(import((2019, "a")), Value::Null);
+}
+
+#[test]
 fn a_later_claim_is_a_copy_only_if_its_validity_overlaps() {
     for (from, fate) in [("2011-01-01", "also_erased"), ("2020-01-01", "same_value")] {
         let node = NodeFolder::start();

@@ -1,5 +1,6 @@
 //! Erasing a person covers the joined row or names what is left, and no import undoes it silently.
 
+use crate::erased_editions::copy_of;
 use crate::merge::{edit, read, row};
 use crate::merge_look_ups::merged;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
@@ -473,27 +474,52 @@ fn an_erased_number_stays_out_when_its_column_begins_with_words() {
 #[test]
 fn an_erased_decision_is_not_signed_again_from_the_corrections_of_a_merge() {
     let files = [
-        ("a.csv", "id,city\n1,Riga\n2,Oslo\n"),
-        ("b.csv", "id,age\n1,30\n"),
+        (
+            "a.csv",
+            "id,name,city\n1,Ada Byron,Riga\n2,Alan Turing,Oslo\n",
+        ),
+        ("b.csv", "name,phone\nAda Byron,x1\nAlan Turing,x2\n"),
     ];
-    let node = merged(&files, "--on id");
-    node.run("decide merged://1 city Graz --reason said");
-    node.run("merge");
-    let answer = node.json("query merged://1 city");
-    let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
-    node.run(&format!("record erase {} --yes", decision.unwrap()));
-    let entry = "[[decision]]\nsubject = 'merged://2'\npredicate = 'city'\n\
-                 values = ['Bath']\nreason = 'moved'\n";
-    let file = read(&node, "merged.corrections.toml");
-    node.write("merged.corrections.toml", &format!("{file}\n{entry}"));
-    assert!(node.run("merge").contains("an operator has erased it"));
-    assert_eq!(rows_with(&node, "Bath"), ["merged://2"]);
-    assert!(!node.prints("record export").contains("Graz"));
-    assert!(!read(&node, "merged.corrections.toml").contains("Graz"));
+    for cell in [
+        "merged://a/1|city|Graz",
+        "merged://a/1|city|Graz|--period|2020",
+        "merged://b/Ada Byron|city|Graz",
+    ] {
+        let node = merged(&files, "");
+        node.run(&format!("decide|{cell}|--reason|said"));
+        node.run("merge");
+        let answer = node.json("query merged://a/1 city --valid-at 2020-06-01");
+        let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", decision.unwrap()));
+        let entry = "[[decision]]\nsubject = 'merged://a/2'\npredicate = 'city'\n\
+                     values = ['Bath']\nreason = 'moved'\n";
+        let file = read(&node, "merged.corrections.toml");
+        node.write("merged.corrections.toml", &format!("{file}\n{entry}"));
+        assert!(node.run("merge").contains("has erased it"), "{cell}");
+        assert_eq!(rows_with(&node, "Bath"), ["merged://a/2"]);
+        assert!(!node.prints("record export").contains("Graz"));
+        assert!(!read(&node, "merged.corrections.toml").contains("Graz"));
+    }
 }
 
 #[test]
-fn a_table_of_gold_standards_leaves_an_erased_subject_out() {
+fn a_copy_takes_a_decision_that_was_made_again_after_its_erasure() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let decide = "decide p://ada city Graz --reason said";
+    node.run(decide);
+    let answer = node.json("query p://ada city");
+    let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", decision.unwrap()));
+    let copy = copy_of(&node, "");
+    node.run(decide);
+    copy.write("later.ndjson", &node.prints("record export"));
+    copy.run("import later.ndjson");
+    assert_eq!(rows_with(&copy, "Graz"), ["p://ada"]);
+}
+
+#[test]
+fn a_table_of_gold_standards_leaves_out_what_is_erased() {
     let node = NodeFolder::start();
     node.add_curator();
     node.write("gold.csv", "id,city\nada,Riga\nbob,Oslo\n");
@@ -503,7 +529,13 @@ fn a_table_of_gold_standards_leaves_an_erased_subject_out() {
     let counts = node.json(import);
     assert_eq!([&counts["created"], &counts["erased"]], [1, 1]);
     assert!(!node.prints("record export").contains("Riga"));
-    assert_eq!(node.json(&format!("{import} --allow-erased"))["created"], 1);
+
+    let listed = node.json("gold list");
+    let gold = listed["gold_standards"][0]["id"].as_str().unwrap();
+    node.run(&format!("record erase {gold} --yes"));
+    assert_eq!(node.json(import)["erased"], 2);
+    assert!(!node.prints("record export").contains("Oslo"));
+    assert_eq!(node.json(&format!("{import} --allow-erased"))["created"], 2);
 }
 
 #[test]

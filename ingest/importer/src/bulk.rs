@@ -71,17 +71,31 @@ pub fn send_envelopes(
     Ok(deliver(client, dry_run, envelopes)?.take_refused())
 }
 
-/// Finds the erased subjects among those of the numbered `envelopes`, and stores nothing.
+/// The envelopes that a node would leave out as erased.
+#[derive(Debug)]
+pub struct ErasedEnvelopes {
+    /// The erased subjects that envelopes are about.
+    pub subjects: BTreeSet<String>,
+    /// The numbers of the other envelopes that repeat something erased.
+    pub numbers: BTreeSet<u64>,
+}
+
+/// Asks by a dry run which of the numbered `envelopes` are erased.
 ///
 /// # Errors
 ///
 /// Fails if [`send_envelopes`] would.
-pub fn erased_subjects(
+pub fn erased_among(
     client: &NodeClient,
     envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
-) -> Result<BTreeSet<String>, CommandFailure> {
-    let client = &client.clone().refusing_erased_subjects();
-    Ok(deliver(client, true, envelopes)?.erased_subjects)
+) -> Result<ErasedEnvelopes, CommandFailure> {
+    let mut report = deliver(&client.clone().refusing_erased_subjects(), true, envelopes)?;
+    let erased = report.take_refused().into_iter();
+    let erased = erased.filter(|it| it.code == "erased");
+    Ok(ErasedEnvelopes {
+        subjects: report.erased_subjects,
+        numbers: erased.map(|it| it.line).collect(),
+    })
 }
 
 fn deliver(

@@ -7,11 +7,13 @@
 //! A note that is a [rule](ErasureRule) erases all records that it covers, on each node that learns
 //! of it. The others keep an erased record's effect on the records that remain.
 
+mod judgement;
 mod known;
 mod note;
 mod rule;
 mod value;
 
+pub use judgement::{NotedJudgement, TRIAL_TIME};
 pub use known::{ClaimGap, ErasureNotes, SourceNotes};
 pub use note::{
     ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, table_note,

@@ -15,8 +15,8 @@ use crate::{AgentId, Assertion, RecordId, ValidTime};
 /// Stands for whichever unit an erased value had.
 const SOME_UNIT: &str = "\0";
 
-/// The rows of a cell in which a value is erased.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The rows of a cell in which a value is erased, from the widest choice to the narrowest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ErasedRows {
     /// Any row.
     All,
@@ -27,7 +27,7 @@ pub enum ErasedRows {
 }
 
 impl ErasedRows {
-    /// All variants, from the widest to the narrowest.
+    /// All variants.
     pub const EACH: [Self; 3] = [Self::All, Self::OfValidity, Self::OfDate];
 }
 
@@ -140,13 +140,9 @@ impl<'a> NotedValue<'a> {
         }
         if self.rows != ErasedRows::All {
             let validity = self.claim.validity;
-            hasher.update(
-                &validity
-                    .from()
-                    .map_or(i64::MIN, ValidTime::ms)
-                    .to_le_bytes(),
-            );
-            hasher.update(&validity.to().map_or(i64::MAX, ValidTime::ms).to_le_bytes());
+            let from = validity.from().map_or(i64::MIN, ValidTime::ms);
+            let to = validity.to().map_or(i64::MAX, ValidTime::ms);
+            hasher.update(&from.to_le_bytes()).update(&to.to_le_bytes());
         }
         if self.rows == ErasedRows::OfDate {
             hasher.update(&self.claim.timestamp.ms().to_le_bytes());

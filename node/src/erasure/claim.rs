@@ -1,7 +1,7 @@
 //! Decides which claims go with one that is erased by its id.
 
 use api::database::ClaimView;
-use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
+use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
 use model::erasure::{ErasedRows, NotedValue};
 use model::record::CellKey;
 use model::{AgentId, RecordId};
@@ -13,6 +13,8 @@ pub(super) struct ClaimErasure<'a> {
     pub(super) erased: &'a ClaimView,
     /// What a claim in the cell must share with the erased one to stand for the same row of a file.
     rows: ErasedRows,
+    /// The first later edition that has replaced the erased value by another.
+    changed_by: Option<EditionId>,
 }
 
 impl<'a> ClaimErasure<'a> {
@@ -23,16 +25,19 @@ impl<'a> ClaimErasure<'a> {
             claims,
             erased,
             rows,
+            changed_by: first_change(erased, claims),
         })
     }
 
     /// The rows in which later imports must leave the value out: all, unless another row keeps it.
     pub(super) fn noted_rows(&self) -> ErasedRows {
-        let is_other_row = |it| is_imported_beside(self.erased, it) && !self.is_of_row(it);
-        match self.same_value().any(is_other_row) {
-            true => self.rows,
-            false => ErasedRows::All,
-        }
+        let staying = self.same_value().filter(|it| !self.is_imported_copy(it));
+        let rows = staying.filter(|it| is_imported_beside(self.erased, it));
+        let rows = rows.map(|it| match self.is_of_row(it) {
+            true => ErasedRows::OfDate,
+            false => self.rows,
+        });
+        rows.max().unwrap_or(ErasedRows::All)
     }
 
     /// The other claims with the erased value.
@@ -56,7 +61,13 @@ impl<'a> ClaimErasure<'a> {
     /// Whether a claim with the same value goes too. That holds if another import of the source has
     /// had the value in that row, or if the source has ended the value with it.
     pub(super) fn is_copy(&self, claim: &ClaimView) -> bool {
-        self.is_of_row(claim) || self.is_spent_end(claim)
+        self.is_imported_copy(claim) || self.is_spent_end(claim)
+    }
+
+    /// A value to which the source has returned after a change is a new statement, and no copy.
+    fn is_imported_copy(&self, claim: &ClaimView) -> bool {
+        let edition = mark(claim).map(|it| it.edition);
+        self.is_of_row(claim) && self.changed_by.is_none_or(|it| edition < Some(it))
     }
 
     fn is_of_source(&self, claim: &ClaimView) -> bool {
@@ -66,7 +77,7 @@ impl<'a> ClaimErasure<'a> {
     /// Whether a claim with the same value ends it, and will have no claim left to end.
     fn is_spent_end(&self, claim: &ClaimView) -> bool {
         let is_active = |it: &ClaimView| it.assertion.lifecycle.is_active();
-        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_of_row(it);
+        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_imported_copy(it);
         claim.is_end()
             && is_active(self.erased)
             && self.is_of_source(claim)
@@ -90,6 +101,20 @@ fn is_imported_beside(one: &ClaimView, other: &ClaimView) -> bool {
     mark(one).and(mark(other)).is_some()
         && one.assertion.authors == other.assertion.authors
         && cell_key(one) == cell_key(other)
+}
+
+/// Finds the first edition after that of the `erased` claim which has replaced the claims in its
+/// cell, and lacks its value.
+fn first_change(erased: &ClaimView, claims: &[ClaimView]) -> Option<EditionId> {
+    let own = mark(erased)?.edition;
+    let mut keeps_value = BTreeMap::<EditionId, bool>::new();
+    for claim in claims.iter().filter(|it| is_imported_beside(erased, it)) {
+        if let Some(mark) = mark(claim).filter(|it| it.edition > own) {
+            *keeps_value.entry(mark.edition).or_default() |= mark.role != ClaimRole::Replaces
+                || NotedValue::is_repeated(&erased.assertion, &claim.assertion);
+        }
+    }
+    (keeps_value.into_iter()).find_map(|(id, keeps)| (!keeps).then_some(id))
 }
 
 /// Finds what tells rows apart, among the imported `claims` in the cell of the `erased` one. A cell

@@ -4,7 +4,7 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
-use crate::erasure::notes::{DatedNotes, decision_note, is_imported, name_of};
+use crate::erasure::notes::{DatedNotes, is_imported, name_of};
 use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
 use crate::erasure::replaced::QuestionErasure;
@@ -14,9 +14,9 @@ use crate::read::views::imports::list_imports;
 use api::database::{
     ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, StoredEnvelope, ValidAt,
 };
-use api_types::admin::RelatedClaims;
+use api_types::admin::{RELATED_CLAIMS_MAX, RelatedClaims};
 use model::editions::{EditionId, erased_claim_note};
-use model::erasure::{ErasedRows, ErasureNote, NotedValue, claim_note, name_note};
+use model::erasure::{ErasedRows, ErasureNote, NotedJudgement, NotedValue, claim_note, name_note};
 use model::identities::Identities;
 use model::lens::Rule;
 use model::record::{Import, KeyLink, TableEdition};
@@ -26,9 +26,6 @@ use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
-
-/// Maximum number of claims in each list of a reply.
-pub(super) const NAMED_MAX: usize = 100;
 
 /// What the erasure of one claim means for the others on its question.
 struct ExaminedClaim {
@@ -58,6 +55,9 @@ impl Erasures {
             return Ok(RelatedClaims::default());
         };
         let body = record.envelope.body();
+        if let Some(hash) = NotedJudgement::of(body).map(|it| it.note()) {
+            self.note(ErasureNote::Hash(hash)).await?;
+        }
         if let Some(claim) = body.assertion() {
             return Box::pin(self.erase_related_claims(id, claim)).await;
         }
@@ -124,9 +124,6 @@ impl Erasures {
             let note = ErasureNote::Hash(claim_note(id));
             self.spread(&BTreeSet::from([note])).await?;
         }
-        if let Some(hash) = decision_note(claim) {
-            self.note(ErasureNote::Hash(hash)).await?;
-        }
         for copy in &examined.copies {
             Box::pin(self.erase_embeddings(*copy)).await?;
             self.order(*copy).await?;
@@ -135,9 +132,9 @@ impl Erasures {
             |ids: &[RecordId], most| ids.iter().take(most).map(RecordId::to_string).collect();
         Ok(RelatedClaims {
             also_erased: named(&examined.copies, usize::MAX),
-            same_value: named(&examined.same_value, NAMED_MAX),
-            same_cell: named(&examined.same_cell, NAMED_MAX),
-            may_count_again: named(&examined.not_ended, NAMED_MAX),
+            same_value: named(&examined.same_value, RELATED_CLAIMS_MAX),
+            same_cell: named(&examined.same_cell, RELATED_CLAIMS_MAX),
+            may_count_again: named(&examined.not_ended, RELATED_CLAIMS_MAX),
             ..RelatedClaims::default()
         })
     }

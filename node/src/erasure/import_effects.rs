@@ -4,12 +4,13 @@
 //! overlapping periods, so those are searched for.
 
 use crate::erasure::claim::{mark, signer};
-use crate::erasure::effects::{NAMED_MAX, not_read};
+use crate::erasure::effects::not_read;
 use crate::erasure::notes::DatedNotes;
 use crate::erasure::questions::{editions_of, examine_page};
 use crate::erasure::replaced::QuestionErasure;
 use crate::read::view::ReadView;
 use api::database::{EraseError, QueryPlan, SubmitError, ValidAt};
+use api_types::admin::RELATED_CLAIMS_MAX;
 use dates::{Period, PeriodStyle};
 use model::editions::{EditionId, EditionLineage};
 use model::lens::Rule;
@@ -66,7 +67,7 @@ pub(super) async fn effects_of_import(
                 all.notes.extend(effects.notes);
                 all.not_ended.extend(effects.not_ended);
             }
-            all.not_ended.truncate(NAMED_MAX);
+            all.not_ended.truncate(RELATED_CLAIMS_MAX);
             if all.notes.len() > NOTES_MAX {
                 return Err(too_many_notes());
             }

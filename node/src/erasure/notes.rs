@@ -9,10 +9,10 @@ use api_types::ErasedMatch;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EditionMark, erased_claim_note};
 use model::erasure::{
-    ErasedRows, ErasureNote, ErasureNotes, NotedValue, claim_note, name_note, named_subjects,
+    ErasedRows, ErasureNote, ErasureNotes, NotedJudgement, NotedValue, claim_note, name_note,
+    named_subjects,
 };
 use model::identities::Identities;
-use model::lens::DECISION_META_KEY;
 use model::{AgentId, Assertion, Envelope, Home, RecordBody, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -181,13 +181,6 @@ pub(super) fn is_imported(claim: &Assertion) -> bool {
     claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some()
 }
 
-/// The hash of a curator's decision, whoever signs it and when; `None` for any other claim. A merge
-/// keeps decisions in a file, and would sign an erased one again.
-pub(super) fn decision_note(claim: &Assertion) -> Option<RecordId> {
-    let name = format!("\0{}", claim.meta.get(DECISION_META_KEY)?);
-    Some(NotedValue::of(claim).named_note(Some(&name)))
-}
-
 /// The name of a source record.
 pub(super) fn name_of(body: &RecordBody) -> Option<&str> {
     let RecordBody::Source(source) = body else {
@@ -223,11 +216,13 @@ fn refusal_of(
     if let Some(subject) = named_subjects(body).find(|it| notes.has_subject(it.as_str())) {
         return Some(SubmitError::ErasedSubject(subject));
     }
+    if NotedJudgement::of(body).is_some_and(|it| it.is_trial() && notes.has_hash(it.note())) {
+        return Some(SubmitError::Erased);
+    }
     // A copy of a cluster has its notes, but not the tombstones of its records.
     let id = || id_of(&canonical_bytes(body));
     let is_erased = match body.assertion() {
         Some(claim) if !is_imported(claim) && notes.has_hash(claim_note(id())) => true,
-        Some(claim) if decision_note(claim).is_some_and(|it| notes.has_hash(it)) => true,
         Some(claim) => repeats_erased_value(claim, matching, notes, sources),
         None => name_of(body).is_some() && notes.tier_of(id()).is_some(),
     };

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
+/// The most claims that a reply lists as staying, or as counting again.
+pub const RELATED_CLAIMS_MAX: usize = 100;
+
 /// The names of the nodes whose files may still hold traces of erased records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileCopies {

@@ -6,13 +6,14 @@ use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_pre
 use crate::import::ImportPrinter;
 use api_types::answer::Receipt;
 use importer::TableOptions;
-use importer::bulk::{erased_subjects, read_claims, send_envelopes};
+use importer::bulk::{erased_among, read_claims, send_envelopes};
 use importer::claim::UnsignedClaim;
 use importer::report::RefusedLine;
 use importer::units::UnitConverter;
 use model::comparison::UNIT_META_KEY;
+use model::erasure::TRIAL_TIME;
 use model::lens::ClaimValue;
-use model::record::{Brief, GoldStandard, Predicate, Retraction, RetractionScope};
+use model::record::{Brief, GoldStandard, Object, Predicate, Retraction, RetractionScope, Text};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
 use serde_json::json;
 use signing::key_folder::NamedKey;
@@ -43,7 +44,7 @@ pub struct ImportGold {
     /// Keeps the key's earlier gold standards on the questions that the table names
     #[arg(long)]
     pub add: bool,
-    /// Stores the rows of erased subjects too
+    /// Stores erased subjects and gold standards again
     #[arg(long)]
     pub allow_erased: bool,
     /// Checks everything and shows what would change, but stores nothing
@@ -65,7 +66,7 @@ type GoldRow = (u64, GoldStandard);
 struct GoldChanges {
     created: Vec<GoldRow>,
     existing: u64,
-    /// The number of values that are left out, since their subjects are erased.
+    /// The number of values that are left out, since they or their subjects are erased.
     erased: u64,
     /// Earlier gold standards to retract, each with the number of a table line on the same
     /// question.
@@ -134,14 +135,10 @@ impl ImportGold {
         }
         // Store nothing if a row is invalid: an incomplete list would mark true claims as wrong.
         report_refusals(&unread, "nothing is stored", console)?;
-        let erased = match self.allow_erased {
-            true => 0,
-            false => leave_out_erased(client, &key, &mut questions)?,
-        };
-        let changes = GoldChanges {
-            erased,
-            ..self.changes(client, &key, questions)?
-        };
+        let mut changes = self.changes(client, &key, questions)?;
+        if !self.allow_erased {
+            changes.leave_out_erased(client, &key)?;
+        }
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
                 authors: authors.clone(),
@@ -254,7 +251,7 @@ impl ImportGold {
         }
         if changes.erased > 0 {
             console.line(format_args!(
-                "left out: {} of subjects that an operator has erased; --allow-erased stores them",
+                "left out: {} about what an operator has erased; see --allow-erased",
                 counted(changes.erased, "value")
             ))?;
         }
@@ -271,19 +268,31 @@ impl ImportGold {
     }
 }
 
-/// Removes the questions about erased subjects, and returns the number of their values.
-fn leave_out_erased(
-    client: &NodeClient,
-    key: &NamedKey,
-    questions: &mut BTreeMap<QuestionName, Vec<GoldRow>>,
-) -> Result<u64, CommandFailure> {
-    let firsts = questions.values().filter_map(|rows| rows.first());
-    let of_subject = BTreeMap::from_iter(firsts.map(|row| (&row.1.subject, row)));
-    let trials = of_subject.into_values();
-    let trials = trials.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), key));
-    let erased = erased_subjects(client, trials)?;
-    let left_out = questions.extract_if(.., |(subject, _), _| erased.contains(subject));
-    Ok(left_out.map(|(_, rows)| rows.len() as u64).sum())
+impl GoldChanges {
+    /// Takes the erased gold standards, and those of erased subjects, out of the new ones.
+    fn leave_out_erased(
+        &mut self,
+        client: &NodeClient,
+        key: &NamedKey,
+    ) -> Result<(), CommandFailure> {
+        let trials = (0..).zip(&self.created).map(|(number, (_, gold))| {
+            let trial = GoldStandard {
+                timestamp: TRIAL_TIME,
+                ..gold.clone()
+            };
+            signed(number, Ok(trial.into()), key)
+        });
+        let erased = erased_among(client, trials)?;
+        for (number, row) in (0..).zip(std::mem::take(&mut self.created)) {
+            match erased.numbers.contains(&number)
+                || erased.subjects.contains(row.1.subject.as_str())
+            {
+                true => self.erased += 1,
+                false => self.created.push(row),
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Builds warnings for the first few questions with conflicting rows, followed by advice.
@@ -342,15 +351,20 @@ fn signed(
 /// learn this only from a record's effect.
 ///
 /// The probe is not a row of the table, because a retracted record stays retracted when it is sent
-/// again. It uses a row's subject, which the access key may write.
+/// again. It uses a row's subject, which the access key may write. Its value is that row's id,
+/// since erasing the row must leave no copy of the value.
 fn require_curator(
     client: &NodeClient,
     key: &NamedKey,
     first: &GoldStandard,
 ) -> Result<(), CommandFailure> {
-    let probe = Predicate::new(PROBE_PREDICATE).map(|predicate| GoldStandard {
-        predicate,
-        ..first.clone()
+    let (row, _) = signed_line(first.clone().into(), key).map_err(|why| refused(&why))?;
+    let probe = Predicate::new(PROBE_PREDICATE).and_then(|predicate| {
+        Ok(GoldStandard {
+            predicate,
+            object: Object::Text(Text::new(row.to_string())?),
+            ..first.clone()
+        })
     });
     let probe = probe.and_then(|probe| signed_line(probe.into(), key));
     let (id, envelope) = probe.map_err(|why| refused(&why))?;

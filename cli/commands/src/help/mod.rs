@@ -128,6 +128,7 @@ fn with_present_commands(mut error: clap::Error, root: &mut Command) -> clap::Er
     similar.retain(|(typos, path)| {
         Some(*typos) == nearest || (nearest > Some(0) && path.starts_with(&typed))
     });
+    similar.sort_by_key(|(_, path)| !path.starts_with(&typed));
     let paths = similar.into_iter().map(|(_, path)| path);
     let paths = Vec::from_iter(paths.take(SUGGESTIONS_MAX));
     match paths.is_empty() {

@@ -116,6 +116,8 @@ fn an_unknown_command_is_answered_with_present_commands_of_any_level() {
         ("doktor", Some("exists: 'cluster doctor'")),
         ("qeury", Some("exists: 'query'")),
         ("cont", Some("exists: 'contested'")),
+        ("stat", Some(": 'status'")),
+        ("mer", Some(": 'merge'")),
         ("show tabel", Some("'table'")),
         ("frobnicate", None),
     ] {

@@ -69,6 +69,8 @@ pub(super) struct NewCorrections {
     different: Vec<NamePair>,
     rules: Vec<WrittenRule>,
     decisions: Vec<WrittenDecision>,
+    /// The aliases that the database has ever had, if there are new decisions.
+    aliases: PastPairs,
 }
 
 /// The part of a database that a merge's corrections concern.
@@ -221,6 +223,7 @@ impl<'a> CorrectionTarget<'a> {
             different: lacking(&file.different, &known.refused),
             rules,
             decisions,
+            aliases: PastPairs::default(),
         };
         self.pass_over_ended(&mut new)?;
         known.joined.extend(new.same.iter().cloned());
@@ -286,6 +289,7 @@ impl<'a> CorrectionTarget<'a> {
                 had.has(it, &aliases)
                     .then(|| format!("the decision on {} {}", it.subject, it.predicate))
             });
+            new.aliases = aliases.clone();
         }
         if new.same.iter().any(|it| aliases.has(it)) {
             aliases.forget_matches(client)?;
@@ -334,7 +338,7 @@ impl<'a> CorrectionTarget<'a> {
         new.decisions.retain(|it| !published.is_erased(&it.subject));
         let allows_erased = self.database.allow_erased == Some(ErasedScope::All);
         for decision in &new.decisions {
-            if !allows_erased && decision.is_erased(writer)? {
+            if !allows_erased && decision.is_erased(&new.aliases, writer)? {
                 warn(&harmless(&format!(
                     "passed over the decision on {} {} in the corrections: an operator has erased \
                      it",

@@ -3,9 +3,12 @@
 use super::past::{self, PastPairs};
 use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{ClaimObject, Decimal, DecisionList, ListedDecision};
-use importer::bulk::send_envelopes;
+use importer::bulk::erased_among;
 use merging::aliases::AliasWriter;
+use model::Assertion;
 use model::acts::ActKind;
+use model::erasure::TRIAL_TIME;
+use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use signing::{no_curator, refused, signed_line};
 use std::collections::BTreeMap;
@@ -196,18 +199,27 @@ impl WrittenDecision {
         done.map(drop).map_err(|error| not_decided(error, writer))
     }
 
-    /// Whether an operator has erased this decision. The node is asked by a dry run.
-    pub(super) fn is_erased(&self, writer: &AliasWriter<'_>) -> Result<bool, CommandFailure> {
-        let client = &writer.client.clone().refusing_erased_subjects();
-        let draft = client.draft(&self.request(writer));
+    /// Whether an operator has erased this decision, under any name that `aliases` have given its
+    /// row. The node is asked by a dry run.
+    pub(super) fn is_erased(
+        &self,
+        aliases: &PastPairs,
+        writer: &AliasWriter<'_>,
+    ) -> Result<bool, CommandFailure> {
+        let draft = writer.client.draft(&self.request(writer));
         let draft = draft.map_err(|error| not_decided(error, writer))?;
-        let lines = draft.claims.into_iter().map(|it| {
-            let (_, line) =
-                signed_line(it.claim.into(), &writer.key).map_err(|why| refused(&why))?;
-            Ok((0, line))
-        });
-        let refusals = send_envelopes(client, true, lines)?;
-        Ok(refusals.iter().any(|it| it.code == "erased"))
+        let trial = |name: &str, claim: &Assertion| {
+            let trial = Assertion {
+                subject: Subject::new(name)?,
+                timestamp: TRIAL_TIME,
+                ..claim.clone()
+            };
+            signed_line(trial.into(), &writer.key).map(|(_, line)| (0, line))
+        };
+        let names = aliases.connected(&self.subject).into_iter();
+        let trials = names.flat_map(|name| (draft.claims.iter()).map(move |it| (name, &it.claim)));
+        let trials = trials.map(|(name, claim)| trial(name, claim).map_err(|why| refused(&why)));
+        Ok(!erased_among(writer.client, trials)?.numbers.is_empty())
     }
 
     fn request(&self, writer: &AliasWriter<'_>) -> ActRequest {

@@ -11,7 +11,7 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::waiting::tell_of_wait;
 
 /// Aliases or refusals. Each subject maps to its partners, with the ids of the records.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PastPairs(BTreeMap<String, Vec<(String, String)>>);
 
 #[derive(Deserialize)]

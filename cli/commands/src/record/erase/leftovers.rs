@@ -2,7 +2,7 @@
 //! and files outside the database.
 
 use crate::local::target::NodeTarget;
-use api_types::admin::{HistoryMentions, RelatedClaims, SubjectErasure};
+use api_types::admin::{HistoryMentions, RELATED_CLAIMS_MAX, RelatedClaims, SubjectErasure};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
@@ -102,7 +102,7 @@ pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Opti
 /// Names the other claims that have the value of an erased one, and those that count again.
 pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
     let note = |ids: &[String], fate: &str| {
-        let count = counted(ids.len() as u64, "other claim");
+        let count = listed_count(ids, "other claim");
         (!ids.is_empty()).then(|| format!("{fate} {count} with the same value:{}", list(ids)))
     };
     let erased = note(
@@ -114,7 +114,7 @@ pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
         format!(
             "NOT erased: {} that other files of the source had in this cell. Erase any that is the \
              same value in another format, or an undo may show it:{}",
-            counted(related.same_cell.len() as u64, "value"),
+            listed_count(&related.same_cell, "value"),
             list(&related.same_cell)
         )
     });
@@ -140,9 +140,18 @@ pub(super) fn related_notes(related: &RelatedClaims) -> Vec<String> {
 
 /// Names the claims that erased ones had replaced, and that may count again.
 pub(super) fn revived_note(ids: &[String]) -> Option<String> {
-    let count = counted(ids.len() as u64, "earlier claim");
+    let count = listed_count(ids, "earlier claim");
     let advice = "may count again; retract any that must not";
     (!ids.is_empty()).then(|| format!("NOT ended: {count} of the source {advice}:{}", list(ids)))
+}
+
+/// Counts the claims of a list that the node may have cut short.
+fn listed_count(ids: &[String], noun: &str) -> String {
+    let count = counted(ids.len() as u64, noun);
+    match ids.len() {
+        RELATED_CLAIMS_MAX => format!("at least {count}"),
+        _ => count,
+    }
 }
 
 /// Puts each id on a line of its own.

@@ -1,0 +1,72 @@
+//! The hash by which a cluster remembers that a curator's decision or gold standard was erased.
+//!
+//! Curators keep both in files, and a command would sign an erased one again. It first asks by a
+//! dry run, in which the record has the timestamp [`TRIAL_TIME`]. The note refuses no other record,
+//! since a curator may judge in the same way again, and a copy of the cluster must take that.
+
+use crate::comparison::UNIT_META_KEY;
+use crate::lens::{ClaimValue, DECISION_META_KEY};
+use crate::record::Validity;
+use crate::{RecordBody, RecordId, Timestamp, ValidTime};
+
+/// The timestamp of a record that only asks whether its judgement was erased.
+pub const TRIAL_TIME: Timestamp = Timestamp::EPOCH;
+
+/// A decision or a gold standard, whoever has signed it.
+#[derive(Clone, Debug)]
+pub struct NotedJudgement<'a> {
+    subject: &'a str,
+    predicate: &'a str,
+    value: String,
+    unit: &'a str,
+    validity: Validity,
+    /// `None` for a gold standard.
+    reason: Option<&'a str>,
+    timestamp: Timestamp,
+}
+
+impl<'a> NotedJudgement<'a> {
+    /// The judgement in `body`; `None` for any other record.
+    pub fn of(body: &'a RecordBody) -> Option<Self> {
+        if let RecordBody::GoldStandard(gold) = body {
+            return Some(Self {
+                subject: gold.subject.as_str(),
+                predicate: gold.predicate.as_str(),
+                value: ClaimValue::from(&gold.object).typed(),
+                unit: "",
+                validity: Validity::default(),
+                reason: None,
+                timestamp: gold.timestamp,
+            });
+        }
+        let claim = body.assertion()?;
+        Some(Self {
+            reason: Some(claim.meta.get(DECISION_META_KEY)?),
+            subject: claim.subject.as_str(),
+            predicate: claim.predicate.as_str(),
+            value: ClaimValue::from(&claim.object).typed(),
+            unit: claim.meta.get(UNIT_META_KEY).unwrap_or_default(),
+            validity: claim.validity,
+            timestamp: claim.timestamp,
+        })
+    }
+
+    /// Whether the record only asks about its judgement.
+    pub fn is_trial(&self) -> bool {
+        self.timestamp == TRIAL_TIME
+    }
+
+    /// The hash, which does not depend on the timestamp.
+    pub fn note(&self) -> RecordId {
+        let mut hasher = blake3::Hasher::new_derive_key("stemedb erased judgement");
+        let from = self.validity.from().map_or(i64::MIN, ValidTime::ms);
+        let to = self.validity.to().map_or(i64::MAX, ValidTime::ms);
+        hasher.update(&from.to_le_bytes()).update(&to.to_le_bytes());
+        let texts = [self.subject, self.predicate, &self.value, self.unit];
+        for text in texts.into_iter().chain(self.reason) {
+            let length = text.len() as u64;
+            hasher.update(&length.to_le_bytes()).update(text.as_bytes());
+        }
+        RecordId(*hasher.finalize().as_bytes())
+    }
+}
