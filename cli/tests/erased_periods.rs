@@ -118,27 +118,31 @@ fn erasing_a_row_of_a_cell_leaves_the_other_rows_with_its_value() {
 
 #[test]
 fn a_value_to_which_the_source_has_returned_outlasts_the_erasure_of_its_first_claim() {
-    let node = NodeFolder::start();
-    let import = |(year, phone)| {
-        node.write(
-            "staff.csv",
-            &format!("id,on,phone\nada,{year}-01-01,{phone}\n"),
-        );
-        node.run(&format!("{IMPORT} --date {{on}}"));
-        node.json("query p://ada phone")["result"]["answers"][0]["winner"].clone()
-    };
-    let [first, _, last] = [(2019, "a"), (2020, "b"), (2021, "a")].map(import);
-    let done = node.json(&format!(
-        "record erase {} --yes",
-        first["id"].as_str().unwrap()
-    ));
-    assert_eq!(done["same_value"], json!([last["id"]]));
-    assert_eq!(import((2022, "a"))["object"]["value"], "a");
-    assert_eq!(import((2019, "a")), Value::Null);
+    for (flags, erases_change) in [("", false), ("", true), (" --add", false)] {
+        let node = NodeFolder::start();
+        let import = |(year, phone)| {
+            node.write(
+                "staff.csv",
+                &format!("id,on,phone\nada,{year}-01-01,{phone}\n"),
+            );
+            node.run(&format!("{IMPORT} --date {{on}}{flags}"))
+        };
+        let [first, change, last] = [(2019, "a"), (2020, "b"), (2021, "a")].map(|row| {
+            import(row);
+            id_of_value(&node, row.1)
+        });
+        if erases_change {
+            node.run(&format!("record erase {change} --yes"));
+        }
+        let done = node.json(&format!("record erase {first} --yes"));
+        assert_eq!(done["same_value"], json!([last]), "{flags}");
+        assert!(!import((2022, "a")).contains("left out"), "{flags}");
+        assert!(import((2019, "a")).contains("left out"), "{flags}");
+    }
 }
 
 #[test]
-fn a_later_claim_is_a_copy_only_if_its_validity_overlaps() {
+fn an_earlier_claim_is_a_copy_only_if_its_validity_overlaps() {
     for (from, fate) in [("2011-01-01", "also_erased"), ("2020-01-01", "same_value")] {
         let node = NodeFolder::start();
         let [early, late] =
@@ -152,8 +156,8 @@ fn a_later_claim_is_a_copy_only_if_its_validity_overlaps() {
                 let answer = node.json(&format!("query p://ada phone --valid-at {from}"));
                 answer["result"]["answers"][0]["winner"]["id"].clone()
             });
-        let done = node.json(&format!("record erase {} --yes", early.as_str().unwrap()));
-        assert_eq!(done[fate], json!([late]), "{done}");
+        let done = node.json(&format!("record erase {} --yes", late.as_str().unwrap()));
+        assert_eq!(done[fate], json!([early]), "{done}");
     }
 }
 

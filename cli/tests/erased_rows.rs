@@ -482,11 +482,13 @@ fn an_erased_decision_is_not_signed_again_from_the_corrections_of_a_merge() {
     ];
     for cell in [
         "merged://a/1|city|Graz",
-        "merged://a/1|city|Graz|--period|2020",
+        "merged://a/1|city|Graz|--period|2020-2022",
         "merged://b/Ada Byron|city|Graz",
     ] {
         let node = merged(&files, "");
         node.run(&format!("decide|{cell}|--reason|said"));
+        // This splits the period of a decision that has one.
+        node.run("decide merged://a/1 city Bern --period 2021-03 --reason other");
         node.run("merge");
         let answer = node.json("query merged://a/1 city --valid-at 2020-06-01");
         let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
@@ -536,6 +538,65 @@ fn a_table_of_gold_standards_leaves_out_what_is_erased() {
     assert_eq!(node.json(import)["erased"], 2);
     assert!(!node.prints("record export").contains("Oslo"));
     assert_eq!(node.json(&format!("{import} --allow-erased"))["created"], 2);
+}
+
+#[test]
+fn erasing_a_gold_standard_names_its_replaced_copies_and_changes_no_other() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let import = |rows: &str| {
+        node.write("gold.csv", &format!("id,city\n{rows}\n"));
+        node.json("gold import gold.csv --subject p://{id} --header 1")
+    };
+    let riga = || {
+        let listed = node.json("gold list");
+        let mut all = listed["gold_standards"].as_array().unwrap().iter();
+        all.find(|it| it.to_string().contains("Riga")).unwrap()["id"].clone()
+    };
+    import("ada,Riga");
+    let first = riga();
+    import("ada,Graz");
+    import("ada,Riga\nada,Oslo");
+    let done = node.json(&format!("record erase {} --yes", riga().as_str().unwrap()));
+    assert_eq!(done["same_value"], json!([first]));
+    let counts = import("ada,Riga\nada,Oslo");
+    assert_eq!([&counts["created"], &counts["existing"]], [0, 1]);
+}
+
+#[test]
+fn an_erased_subject_takes_the_retractions_of_its_gold_standards_along() {
+    for target in ["--subject", "--prefix"] {
+        let node = NodeFolder::start();
+        node.add_curator();
+        for (subject, reason) in [("p://ada", "Quixwort"), ("p://bob", "Keppel")] {
+            let gold = node.json(&format!("gold add {subject} city Riga"));
+            let gold = gold["id"].as_str().unwrap();
+            node.run(&format!("retract {gold} --reason {reason}"));
+        }
+        node.run(&format!("record erase {target} p://ada --yes"));
+        let export = node.prints("record export");
+        assert!(!export.contains("Quixwort") && export.contains("Keppel"));
+    }
+}
+
+#[test]
+fn corrections_that_return_from_git_store_nothing_of_an_erased_subject() {
+    let phones = "name,phone\nAda Byron,x1\nAlan Turing,x2\n";
+    let files = [
+        ("a.csv", "id,name\n1,Ada Byron\n2,Alan Turing\n"),
+        ("b.csv", &format!("{phones}Countess,x3\n")),
+    ];
+    let node = merged(&files, "");
+    node.run("alias refuse merged://b/Countess merged://a/2");
+    node.run("decide merged://b/Countess phone x4 --reason said");
+    node.run("merge");
+    let committed = read(&node, "merged.corrections.toml");
+    node.run("record erase --subject merged://b/Countess --yes");
+    node.write("b.csv", phones);
+    node.run("merge");
+    node.write("merged.corrections.toml", &committed);
+    assert!(node.run("merge").contains("the corrections of 1 subject"));
+    assert!(!node.prints("record export").contains("Countess"));
 }
 
 #[test]

@@ -3,11 +3,13 @@
 //! Curators keep both in files, and a command would sign an erased one again. It first asks by a
 //! dry run, in which the record has the timestamp [`TRIAL_TIME`]. The note refuses no other record,
 //! since a curator may judge in the same way again, and a copy of the cluster must take that.
+//!
+//! A file has a decision as it is read: under an alias of its predicate, and for what is left of
+//! its period. So the hash has its reason instead of those.
 
 use crate::comparison::UNIT_META_KEY;
 use crate::lens::{ClaimValue, DECISION_META_KEY};
-use crate::record::Validity;
-use crate::{RecordBody, RecordId, Timestamp, ValidTime};
+use crate::{RecordBody, RecordId, Timestamp};
 
 /// The timestamp of a record that only asks whether its judgement was erased.
 pub const TRIAL_TIME: Timestamp = Timestamp::EPOCH;
@@ -16,12 +18,12 @@ pub const TRIAL_TIME: Timestamp = Timestamp::EPOCH;
 #[derive(Clone, Debug)]
 pub struct NotedJudgement<'a> {
     subject: &'a str,
-    predicate: &'a str,
     value: String,
     unit: &'a str,
-    validity: Validity,
-    /// `None` for a gold standard.
-    reason: Option<&'a str>,
+    /// The predicate of a gold standard; empty for a decision.
+    predicate: &'a str,
+    /// The reason for a decision; empty for a gold standard.
+    reason: &'a str,
     timestamp: Timestamp,
 }
 
@@ -34,19 +36,17 @@ impl<'a> NotedJudgement<'a> {
                 predicate: gold.predicate.as_str(),
                 value: ClaimValue::from(&gold.object).typed(),
                 unit: "",
-                validity: Validity::default(),
-                reason: None,
+                reason: "",
                 timestamp: gold.timestamp,
             });
         }
         let claim = body.assertion()?;
         Some(Self {
-            reason: Some(claim.meta.get(DECISION_META_KEY)?),
+            reason: claim.meta.get(DECISION_META_KEY)?,
             subject: claim.subject.as_str(),
-            predicate: claim.predicate.as_str(),
+            predicate: "",
             value: ClaimValue::from(&claim.object).typed(),
             unit: claim.meta.get(UNIT_META_KEY).unwrap_or_default(),
-            validity: claim.validity,
             timestamp: claim.timestamp,
         })
     }
@@ -59,11 +59,13 @@ impl<'a> NotedJudgement<'a> {
     /// The hash, which does not depend on the timestamp.
     pub fn note(&self) -> RecordId {
         let mut hasher = blake3::Hasher::new_derive_key("stemedb erased judgement");
-        let from = self.validity.from().map_or(i64::MIN, ValidTime::ms);
-        let to = self.validity.to().map_or(i64::MAX, ValidTime::ms);
-        hasher.update(&from.to_le_bytes()).update(&to.to_le_bytes());
-        let texts = [self.subject, self.predicate, &self.value, self.unit];
-        for text in texts.into_iter().chain(self.reason) {
+        for text in [
+            self.subject,
+            &self.value,
+            self.unit,
+            self.predicate,
+            self.reason,
+        ] {
             let length = text.len() as u64;
             hasher.update(&length.to_le_bytes()).update(text.as_bytes());
         }

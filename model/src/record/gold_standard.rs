@@ -24,3 +24,9 @@ pub struct GoldStandard {
     /// The true value.
     pub object: Object,
 }
+
+impl GoldStandard {
+    /// The predicate of the record by which an import tests whether its key is a curator's. Up to
+    /// release 0.3.0, that record has the value of the table's first row.
+    pub const PROBE_PREDICATE: &str = "gold_import_probe";
+}

@@ -1,7 +1,7 @@
 //! Decides which claims go with one that is erased by its id.
 
 use api::database::ClaimView;
-use model::editions::{ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of};
+use model::editions::{ClaimArchive, ClaimRole, EditionMark, cell_of};
 use model::erasure::{ErasedRows, NotedValue};
 use model::record::CellKey;
 use model::{AgentId, RecordId};
@@ -13,8 +13,6 @@ pub(super) struct ClaimErasure<'a> {
     pub(super) erased: &'a ClaimView,
     /// What a claim in the cell must share with the erased one to stand for the same row of a file.
     rows: ErasedRows,
-    /// The first later edition that has replaced the erased value by another.
-    changed_by: Option<EditionId>,
 }
 
 impl<'a> ClaimErasure<'a> {
@@ -25,7 +23,6 @@ impl<'a> ClaimErasure<'a> {
             claims,
             erased,
             rows,
-            changed_by: first_change(erased, claims),
         })
     }
 
@@ -64,10 +61,14 @@ impl<'a> ClaimErasure<'a> {
         self.is_imported_copy(claim) || self.is_spent_end(claim)
     }
 
-    /// A value to which the source has returned after a change is a new statement, and no copy.
+    /// A later file may have returned to the value after a change. So its claim is a copy only if
+    /// it has the same date and validity.
     fn is_imported_copy(&self, claim: &ClaimView) -> bool {
-        let edition = mark(claim).map(|it| it.edition);
-        self.is_of_row(claim) && self.changed_by.is_none_or(|it| edition < Some(it))
+        let edition = |claim| mark(claim).map(|it| it.edition);
+        match edition(claim) > edition(self.erased) {
+            true => self.is_in(ErasedRows::OfDate, claim),
+            false => self.is_of_row(claim),
+        }
     }
 
     fn is_of_source(&self, claim: &ClaimView) -> bool {
@@ -86,9 +87,13 @@ impl<'a> ClaimErasure<'a> {
 
     /// Whether an import of the source has signed `claim` for the row of the erased one.
     fn is_of_row(&self, claim: &ClaimView) -> bool {
+        self.is_in(self.rows, claim)
+    }
+
+    fn is_in(&self, rows: ErasedRows, claim: &ClaimView) -> bool {
         let has_validity = claim.assertion.validity == self.erased.assertion.validity;
         is_imported_beside(self.erased, claim)
-            && match self.rows {
+            && match rows {
                 ErasedRows::All => true,
                 ErasedRows::OfValidity => has_validity,
                 ErasedRows::OfDate => has_validity && signed_ms(claim) == signed_ms(self.erased),
@@ -101,20 +106,6 @@ fn is_imported_beside(one: &ClaimView, other: &ClaimView) -> bool {
     mark(one).and(mark(other)).is_some()
         && one.assertion.authors == other.assertion.authors
         && cell_key(one) == cell_key(other)
-}
-
-/// Finds the first edition after that of the `erased` claim which has replaced the claims in its
-/// cell, and lacks its value.
-fn first_change(erased: &ClaimView, claims: &[ClaimView]) -> Option<EditionId> {
-    let own = mark(erased)?.edition;
-    let mut keeps_value = BTreeMap::<EditionId, bool>::new();
-    for claim in claims.iter().filter(|it| is_imported_beside(erased, it)) {
-        if let Some(mark) = mark(claim).filter(|it| it.edition > own) {
-            *keeps_value.entry(mark.edition).or_default() |= mark.role != ClaimRole::Replaces
-                || NotedValue::is_repeated(&erased.assertion, &claim.assertion);
-        }
-    }
-    (keeps_value.into_iter()).find_map(|(id, keeps)| (!keeps).then_some(id))
 }
 
 /// Finds what tells rows apart, among the imported `claims` in the cell of the `erased` one. A cell

@@ -4,6 +4,7 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
+use crate::erasure::gold::same_gold;
 use crate::erasure::notes::{DatedNotes, is_imported, name_of};
 use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
@@ -19,7 +20,7 @@ use model::editions::{EditionId, erased_claim_note};
 use model::erasure::{ErasedRows, ErasureNote, NotedJudgement, NotedValue, claim_note, name_note};
 use model::identities::Identities;
 use model::lens::Rule;
-use model::record::{Import, KeyLink, TableEdition};
+use model::record::{GoldStandard, Import, KeyLink, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::{ContextError, to_client_error};
 use resolve::question::LoadedQuestion;
@@ -76,6 +77,14 @@ impl Erasures {
             self.keep_ended(id, record).await?;
         } else if let RecordBody::Epoch(_) = body {
             self.keep_ended(id, record).await?;
+        } else if let RecordBody::GoldStandard(gold) = body {
+            let gold = GoldStandard::clone(gold);
+            return Ok(RelatedClaims {
+                same_value: self
+                    .read(move |reader| same_gold(reader, id, &gold))
+                    .await?,
+                ..RelatedClaims::default()
+            });
         } else if let Some(KeyLink { key, .. }) = body.view() {
             // The effect of a link is all that it holds, so it cannot outlast the erasure.
             let is_in_force = self.is_link_in_force(id, key).await.map_err(not_read)?;

@@ -8,6 +8,7 @@ mod claim;
 mod effects;
 pub(crate) mod embeddings;
 mod files;
+mod gold;
 mod history;
 mod import_effects;
 pub(crate) mod mark;

@@ -35,7 +35,8 @@ pub struct RecordErasure {
     /// value into the cell with them, or the source had ended the value with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_erased: Vec<String>,
-    /// Up to 100 other claims on the question that have the erased value, and are not erased.
+    /// Up to 100 other claims on the question that have the erased value, and are not erased. For a
+    /// gold standard, these are gold standards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
     /// Up to 100 claims by which other imports of the source have put other values into the cell.

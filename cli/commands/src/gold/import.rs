@@ -32,8 +32,6 @@ use terminal::text::{counted, grouped, harmless};
 const VALUES_MAX: u64 = 1_000_000;
 /// Maximum number of questions with conflicting rows to print, and of line numbers for each.
 const DIFFERING_SHOWN_MAX: usize = 20;
-/// The predicate of the probe record that tests whether a key is a curator's.
-const PROBE_PREDICATE: &str = "gold_import_probe";
 
 /// Arguments of `gold import`: a table of true values, and how to read it.
 #[derive(Clone, Debug, clap::Args)]
@@ -135,10 +133,14 @@ impl ImportGold {
         }
         // Store nothing if a row is invalid: an incomplete list would mark true claims as wrong.
         report_refusals(&unread, "nothing is stored", console)?;
-        let mut changes = self.changes(client, &key, questions)?;
-        if !self.allow_erased {
-            changes.leave_out_erased(client, &key)?;
-        }
+        let erased = match self.allow_erased {
+            true => 0,
+            false => leave_out_erased(client, &key, &mut questions)?,
+        };
+        let changes = GoldChanges {
+            erased,
+            ..self.changes(client, &key, questions)?
+        };
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
                 authors: authors.clone(),
@@ -268,31 +270,32 @@ impl ImportGold {
     }
 }
 
-impl GoldChanges {
-    /// Takes the erased gold standards, and those of erased subjects, out of the new ones.
-    fn leave_out_erased(
-        &mut self,
-        client: &NodeClient,
-        key: &NamedKey,
-    ) -> Result<(), CommandFailure> {
-        let trials = (0..).zip(&self.created).map(|(number, (_, gold))| {
-            let trial = GoldStandard {
-                timestamp: TRIAL_TIME,
-                ..gold.clone()
-            };
-            signed(number, Ok(trial.into()), key)
+/// Removes the erased gold standards, and those of erased subjects. Returns their number.
+fn leave_out_erased(
+    client: &NodeClient,
+    key: &NamedKey,
+    questions: &mut BTreeMap<QuestionName, Vec<GoldRow>>,
+) -> Result<u64, CommandFailure> {
+    let all = (0..).zip(questions.values().flatten());
+    let trials = all.map(|(number, (_, gold))| {
+        let trial = GoldStandard {
+            timestamp: TRIAL_TIME,
+            ..gold.clone()
+        };
+        signed(number, Ok(trial.into()), key)
+    });
+    let erased = erased_among(client, trials)?;
+    let (mut number, mut left_out) = (0, 0);
+    questions.retain(|(subject, _), rows| {
+        rows.retain(|_| {
+            let is_erased = erased.numbers.contains(&number) || erased.subjects.contains(subject);
+            number += 1;
+            left_out += u64::from(is_erased);
+            !is_erased
         });
-        let erased = erased_among(client, trials)?;
-        for (number, row) in (0..).zip(std::mem::take(&mut self.created)) {
-            match erased.numbers.contains(&number)
-                || erased.subjects.contains(row.1.subject.as_str())
-            {
-                true => self.erased += 1,
-                false => self.created.push(row),
-            }
-        }
-        Ok(())
-    }
+        !rows.is_empty()
+    });
+    Ok(left_out)
 }
 
 /// Builds warnings for the first few questions with conflicting rows, followed by advice.
@@ -359,7 +362,7 @@ fn require_curator(
     first: &GoldStandard,
 ) -> Result<(), CommandFailure> {
     let (row, _) = signed_line(first.clone().into(), key).map_err(|why| refused(&why))?;
-    let probe = Predicate::new(PROBE_PREDICATE).and_then(|predicate| {
+    let probe = Predicate::new(GoldStandard::PROBE_PREDICATE).and_then(|predicate| {
         Ok(GoldStandard {
             predicate,
             object: Object::Text(Text::new(row.to_string())?),

@@ -225,6 +225,9 @@ impl<'a> CorrectionTarget<'a> {
             decisions,
             aliases: PastPairs::default(),
         };
+        if !self.allows_erased() {
+            self.pass_over_erased(&mut new)?;
+        }
         self.pass_over_ended(&mut new)?;
         known.joined.extend(new.same.iter().cloned());
         known.refused.extend(new.different.iter().cloned());
@@ -273,6 +276,31 @@ impl<'a> CorrectionTarget<'a> {
             to: to.to_owned(),
         };
         pairs.map(written).collect()
+    }
+
+    fn allows_erased(&self) -> bool {
+        self.database.allow_erased == Some(ErasedScope::All)
+    }
+
+    /// Drops the entries that name an erased subject, also if no file has its row any more.
+    fn pass_over_erased(&self, new: &mut NewCorrections) -> Result<(), CommandFailure> {
+        let pairs = new.same.iter().chain(&new.different);
+        let subjects = (pairs.flat_map(|it| [&it.from, &it.to]))
+            .chain(new.decisions.iter().map(|it| &it.subject))
+            .chain(new.rules.iter().flat_map(|it| &it.prefix));
+        let erased = past::erased_subjects(&self.database.writer, subjects)?;
+        let stays = |it: &NamePair| !erased.contains(&it.from) && !erased.contains(&it.to);
+        new.same.retain(stays);
+        new.different.retain(stays);
+        new.decisions.retain(|it| !erased.contains(&it.subject));
+        (new.rules).retain(|it| !it.prefix.iter().any(|it| erased.contains(it)));
+        if !erased.is_empty() {
+            let subjects = counted(erased.len() as u64, "subject");
+            warn(&format!(
+                "passed over the corrections of {subjects} that an operator has erased"
+            ));
+        }
+        Ok(())
     }
 
     /// Drops the entries that are in the database's history. They were retracted or replaced, and
@@ -336,9 +364,8 @@ impl<'a> CorrectionTarget<'a> {
         }
         rule::sign_written(new.rules, writer, self.database.keys)?;
         new.decisions.retain(|it| !published.is_erased(&it.subject));
-        let allows_erased = self.database.allow_erased == Some(ErasedScope::All);
         for decision in &new.decisions {
-            if !allows_erased && decision.is_erased(&new.aliases, writer)? {
+            if !self.allows_erased() && decision.is_erased(&new.aliases, writer)? {
                 warn(&harmless(&format!(
                     "passed over the decision on {} {} in the corrections: an operator has erased \
                      it",

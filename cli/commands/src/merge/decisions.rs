@@ -270,10 +270,8 @@ impl WrittenDecision {
 }
 
 fn not_decided(error: ClientError, writer: &AliasWriter<'_>) -> CommandFailure {
-    match error {
-        ClientError::Problem {
-            code: Some(code), ..
-        } if code == "not_curator" => no_curator("nothing is decided", &writer.key),
-        other => other.into(),
+    match matches!(&error, ClientError::Problem { code: Some(code), .. } if code == "not_curator") {
+        true => no_curator("nothing is decided", &writer.key),
+        false => error.into(),
     }
 }

@@ -2,12 +2,18 @@
 //!
 //! Each reading makes the node scan its records, so it is only for entries that are not in force.
 
+use importer::bulk::erased_among;
+use merging::aliases::AliasWriter;
 use merging::aliases::{NamePair, made_by_merges};
 use merging::past::{PastRecord, past_records};
+use model::erasure::TRIAL_TIME;
+use model::record::{GoldStandard, Object, Predicate, Subject};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use signing::{refused, signed_line, sole_author};
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::{ClientError, NodeClient};
+use terminal::failure::CommandFailure;
 use terminal::waiting::tell_of_wait;
 
 /// Aliases or refusals. Each subject maps to its partners, with the ids of the records.
@@ -78,4 +84,24 @@ impl PastPairs {
         }
         pairs
     }
+}
+
+/// Finds the erased ones among `subjects`, by a dry run with a record about each.
+pub(super) fn erased_subjects<'s>(
+    writer: &AliasWriter<'_>,
+    subjects: impl Iterator<Item = &'s String>,
+) -> Result<BTreeSet<String>, CommandFailure> {
+    let trial = |subject| {
+        let trial = GoldStandard {
+            authors: sole_author(writer.key.agent_id())?,
+            timestamp: TRIAL_TIME,
+            subject,
+            predicate: Predicate::new(GoldStandard::PROBE_PREDICATE)?,
+            object: Object::Boolean(true),
+        };
+        signed_line(trial.into(), &writer.key).map(|(_, line)| (0, line))
+    };
+    let subjects = BTreeSet::from_iter(subjects.filter_map(|it| Subject::new(it).ok()));
+    let trials = (subjects.into_iter()).map(|it| trial(it).map_err(|why| refused(&why)));
+    Ok(erased_among(writer.client, trials)?.subjects)
 }

@@ -127,7 +127,8 @@ impl Sweep {
         let mut tombstones = Vec::new();
         for record in &records {
             let mut tombstone = shared.notes.tombstone_for(record);
-            if tombstone.is_none() && self.has_import() {
+            // The retraction of a gold standard or an alias names no subject either.
+            if tombstone.is_none() && (self.has_import() || record.home() == Home::GLOBAL) {
                 tombstone = shared.tombstone_by_target(record, &found)?;
             }
             found.extend(tombstone.map(|it| (it.id, it)));
