@@ -100,9 +100,15 @@ fn erasing_a_row_of_a_cell_leaves_the_other_rows_with_its_value() {
             id.unwrap().to_owned()
         };
         import(1);
-        let early = id_in("2019-06-01");
+        let first = id_in("2019-06-01");
         import(first_rows);
         import(3);
+        // An undated row is signed again, and only its latest claim takes the others along.
+        let early = if is_series {
+            first
+        } else {
+            id_in("2019-06-01")
+        };
         let late = id_in("2021-06-01");
         let done = node.json(&format!("record erase {early} --yes"));
         assert_eq!(done["same_value"], json!([late]), "{is_series}: {done}");
