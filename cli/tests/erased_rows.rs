@@ -497,7 +497,7 @@ fn an_erased_decision_is_not_signed_again_from_the_corrections_of_a_merge() {
                      values = ['Bath']\nreason = 'moved'\n";
         let file = read(&node, "merged.corrections.toml");
         node.write("merged.corrections.toml", &format!("{file}\n{entry}"));
-        assert!(node.run("merge").contains("has erased it"), "{cell}");
+        assert!(node.run("merge").contains("has erased one"), "{cell}");
         assert_eq!(rows_with(&node, "Bath"), ["merged://a/2"]);
         assert!(!node.prints("record export").contains("Graz"));
         assert!(!read(&node, "merged.corrections.toml").contains("Graz"));
@@ -561,10 +561,15 @@ fn erasing_a_gold_standard_names_its_replaced_copies_and_changes_no_other() {
     assert_eq!(done["same_value"], json!([first]));
     let counts = import("ada,Riga\nada,Oslo");
     assert_eq!([&counts["created"], &counts["existing"]], [0, 1]);
+    assert_eq!(import("ada,Riga")["replaced"], 1);
+
+    node.run("gold add p://ada city Riga");
+    let counts = import("ada,Riga");
+    assert_eq!([&counts["existing"], &counts["replaced"]], [1, 0]);
 }
 
 #[test]
-fn an_erased_subject_takes_the_retractions_of_its_gold_standards_along() {
+fn an_erased_subject_takes_the_retractions_of_its_gold_standards_and_rules_along() {
     for target in ["--subject", "--prefix"] {
         let node = NodeFolder::start();
         node.add_curator();
@@ -572,6 +577,10 @@ fn an_erased_subject_takes_the_retractions_of_its_gold_standards_along() {
             let gold = node.json(&format!("gold add {subject} city Riga"));
             let gold = gold["id"].as_str().unwrap();
             node.run(&format!("retract {gold} --reason {reason}"));
+            let rule = format!("predicate rule set city --prefix {subject} --prefer cat");
+            let rule = node.json(&rule);
+            let rule = rule["id"].as_str().unwrap();
+            node.run(&format!("retract {rule} --reason {reason}"));
         }
         node.run(&format!("record erase {target} p://ada --yes"));
         let export = node.prints("record export");
@@ -595,8 +604,34 @@ fn corrections_that_return_from_git_store_nothing_of_an_erased_subject() {
     node.write("b.csv", phones);
     node.run("merge");
     node.write("merged.corrections.toml", &committed);
-    assert!(node.run("merge").contains("the corrections of 1 subject"));
+    let said = node.run("merge");
+    assert!(
+        said.contains("corrections of merged://b/Countess"),
+        "{said}"
+    );
     assert!(!node.prints("record export").contains("Countess"));
+
+    node.write("b.csv", files[1].1);
+    node.run("merge --allow-erased");
+    node.write("merged.corrections.toml", &committed);
+    assert_eq!(node.json("merge")["signed_corrections"], 2);
+}
+
+#[test]
+fn a_new_decision_with_the_value_and_reason_of_an_erased_one_on_another_cell_is_signed() {
+    let files = [
+        ("a.csv", "id,home\n1,Riga\n"),
+        ("b.csv", "id,office\n1,Oslo\n"),
+    ];
+    let node = merged(&files, "--on id");
+    node.run("decide merged://1 home Graz --reason said");
+    let answer = node.json("query merged://1 home");
+    let decision = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", decision.unwrap()));
+    let entry = "[[decision]]\nsubject = 'merged://1'\npredicate = 'office'\n\
+                 values = ['Graz']\nreason = 'said'\n";
+    node.write("merged.corrections.toml", entry);
+    assert_eq!(node.json("merge")["signed_corrections"], 1);
 }
 
 #[test]

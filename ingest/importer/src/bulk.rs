@@ -72,7 +72,7 @@ pub fn send_envelopes(
 }
 
 /// The envelopes that a node would leave out as erased.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ErasedEnvelopes {
     /// The erased subjects that envelopes are about.
     pub subjects: BTreeSet<String>,

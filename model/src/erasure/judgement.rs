@@ -4,8 +4,7 @@
 //! dry run, in which the record has the timestamp [`TRIAL_TIME`]. The note refuses no other record,
 //! since a curator may judge in the same way again, and a copy of the cluster must take that.
 //!
-//! A file has a decision as it is read: under an alias of its predicate, and for what is left of
-//! its period. So the hash has its reason instead of those.
+//! A file has a decision for what is left of its period, so the hash has no period.
 
 use crate::comparison::UNIT_META_KEY;
 use crate::lens::{ClaimValue, DECISION_META_KEY};
@@ -20,7 +19,6 @@ pub struct NotedJudgement<'a> {
     subject: &'a str,
     value: String,
     unit: &'a str,
-    /// The predicate of a gold standard; empty for a decision.
     predicate: &'a str,
     /// The reason for a decision; empty for a gold standard.
     reason: &'a str,
@@ -44,7 +42,7 @@ impl<'a> NotedJudgement<'a> {
         Some(Self {
             reason: claim.meta.get(DECISION_META_KEY)?,
             subject: claim.subject.as_str(),
-            predicate: "",
+            predicate: claim.predicate.as_str(),
             value: ClaimValue::from(&claim.object).typed(),
             unit: claim.meta.get(UNIT_META_KEY).unwrap_or_default(),
             timestamp: claim.timestamp,

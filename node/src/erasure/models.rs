@@ -152,7 +152,8 @@ impl Erasures {
         let mut learned = BTreeSet::from_iter(named.map(|(id, _)| *id));
         if !matches!(erased, ErasedClaims::One(_)) {
             let prefixes = self.prefixes_of_records().await?.into_iter();
-            learned.extend(prefixes.filter(|(_, it)| erased.name(it)).map(|(id, _)| id));
+            let named = prefixes.filter(|(_, it)| erased.name(it)).map(|(id, _)| id);
+            learned.extend(self.with_retractions(named.collect()).await?);
         }
         let held = self.read(move |reader| {
             let mut held = BTreeMap::<_, BTreeSet<_>>::new();
@@ -170,6 +171,19 @@ impl Erasures {
             }
         }
         Ok(learned)
+    }
+
+    /// Adds the retractions of these global records. They name no subject, but their reasons may.
+    async fn with_retractions(&self, mut ids: Vec<RecordId>) -> Result<Vec<RecordId>, EraseError> {
+        let found = self.read(move |reader| {
+            let (relation, from) = (ReferenceKind::Retraction, LogPosition::START);
+            for id in ids.clone() {
+                let take = &mut |record: StoredRecord| ids.push(record.id());
+                reader.visit_referring((&id).into(), relation, from, Stamp::MAX, take)?;
+            }
+            Ok(ids)
+        });
+        found.await
     }
 
     /// Lists the prefixes of the rules, and of the editions from before format version 4.

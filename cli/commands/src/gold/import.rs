@@ -6,7 +6,7 @@ use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_pre
 use crate::import::ImportPrinter;
 use api_types::answer::Receipt;
 use importer::TableOptions;
-use importer::bulk::{erased_among, read_claims, send_envelopes};
+use importer::bulk::{ErasedEnvelopes, erased_among, read_claims, send_envelopes};
 use importer::claim::UnsignedClaim;
 use importer::report::RefusedLine;
 use importer::units::UnitConverter;
@@ -134,13 +134,10 @@ impl ImportGold {
         // Store nothing if a row is invalid: an incomplete list would mark true claims as wrong.
         report_refusals(&unread, "nothing is stored", console)?;
         let erased = match self.allow_erased {
-            true => 0,
-            false => leave_out_erased(client, &key, &mut questions)?,
+            true => ErasedEnvelopes::default(),
+            false => erased_rows(client, &key, &questions)?,
         };
-        let changes = GoldChanges {
-            erased,
-            ..self.changes(client, &key, questions)?
-        };
+        let changes = self.changes(client, &key, questions, &erased)?;
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
                 authors: authors.clone(),
@@ -175,11 +172,29 @@ impl ImportGold {
         client: &NodeClient,
         key: &NamedKey,
         questions: BTreeMap<QuestionName, Vec<GoldRow>>,
+        erased: &ErasedEnvelopes,
     ) -> Result<GoldChanges, CommandFailure> {
         let rules = rules_by_predicate(client, Some(key.agent_id()))?;
         let mut known = gold_by_question(client, None)?;
         let mut changes = GoldChanges::default();
+        let mut numbers = 0..;
         for (question, mut rows) in questions {
+            let mut own = known.remove(&question).unwrap_or_default();
+            own.retain(|gold| gold.authors == [key.agent_id()]);
+            let states = |gold: &ListedStatement, row: &GoldRow| {
+                gold.object.compared() == Some(value_of(row))
+            };
+            let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
+            let line = rows.first().map_or(0, |(line, _)| *line);
+            let has_erased_subject = erased.subjects.contains(&question.0);
+            // A gold standard that is stored was not erased, and leaving it out would retract it.
+            let left_out = rows.extract_if(.., |row| {
+                let is_erased = numbers
+                    .next()
+                    .is_some_and(|it| erased.numbers.contains(&it));
+                (is_erased || has_erased_subject) && !is_known(row)
+            });
+            changes.erased += left_out.count() as u64;
             let rules = rules.get(&question.1).cloned().unwrap_or_default();
             let differs = |row: &GoldRow| {
                 let first = rows.first().map(value_of);
@@ -191,17 +206,10 @@ impl ImportGold {
             }
             rows.sort_by(|one, other| value_of(one).cmp(&value_of(other)));
             rows.dedup_by(|one, other| value_of(one) == value_of(other));
-            let mut own = known.remove(&question).unwrap_or_default();
-            own.retain(|gold| gold.authors == [key.agent_id()]);
-            let states = |gold: &ListedStatement, row: &GoldRow| {
-                gold.object.compared() == Some(value_of(row))
-            };
-            let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
             // For a single-valued predicate only the newest timestamp counts, so values that must
             // coexist are all signed again together.
             let anew = !rules.many && !self.add && !rows.iter().all(is_known);
-            let line = rows.first().map_or(0, |(line, _)| *line);
-            for gold in own.iter().filter(|_| !self.add) {
+            for gold in own.iter().filter(|_| !self.add && !has_erased_subject) {
                 let is_stated = rows.iter().any(|row| states(gold, row));
                 // Signing again with the same timestamp gives the same record, which must not be
                 // retracted.
@@ -270,12 +278,12 @@ impl ImportGold {
     }
 }
 
-/// Removes the erased gold standards, and those of erased subjects. Returns their number.
-fn leave_out_erased(
+/// Finds the erased subjects and gold standards. The rows are numbered in the order of `questions`.
+fn erased_rows(
     client: &NodeClient,
     key: &NamedKey,
-    questions: &mut BTreeMap<QuestionName, Vec<GoldRow>>,
-) -> Result<u64, CommandFailure> {
+    questions: &BTreeMap<QuestionName, Vec<GoldRow>>,
+) -> Result<ErasedEnvelopes, CommandFailure> {
     let all = (0..).zip(questions.values().flatten());
     let trials = all.map(|(number, (_, gold))| {
         let trial = GoldStandard {
@@ -284,18 +292,7 @@ fn leave_out_erased(
         };
         signed(number, Ok(trial.into()), key)
     });
-    let erased = erased_among(client, trials)?;
-    let (mut number, mut left_out) = (0, 0);
-    questions.retain(|(subject, _), rows| {
-        rows.retain(|_| {
-            let is_erased = erased.numbers.contains(&number) || erased.subjects.contains(subject);
-            number += 1;
-            left_out += u64::from(is_erased);
-            !is_erased
-        });
-        !rows.is_empty()
-    });
-    Ok(left_out)
+    erased_among(client, trials)
 }
 
 /// Builds warnings for the first few questions with conflicting rows, followed by advice.

@@ -294,10 +294,10 @@ impl<'a> CorrectionTarget<'a> {
         new.different.retain(stays);
         new.decisions.retain(|it| !erased.contains(&it.subject));
         (new.rules).retain(|it| !it.prefix.iter().any(|it| erased.contains(it)));
-        if !erased.is_empty() {
-            let subjects = counted(erased.len() as u64, "subject");
+        for subject in &erased {
+            let subject = harmless(subject);
             warn(&format!(
-                "passed over the corrections of {subjects} that an operator has erased"
+                "passed over the corrections of {subject}: an operator has erased it"
             ));
         }
         Ok(())
@@ -368,7 +368,8 @@ impl<'a> CorrectionTarget<'a> {
             if !self.allows_erased() && decision.is_erased(&new.aliases, writer)? {
                 warn(&harmless(&format!(
                     "passed over the decision on {} {} in the corrections: an operator has erased \
-                     it",
+                     one with its value and reason; to make it count, repeat it with `stemedb \
+                     decide`, and merge again",
                     decision.subject, decision.predicate
                 )));
             } else {

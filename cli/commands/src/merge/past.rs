@@ -2,6 +2,7 @@
 //!
 //! Each reading makes the node scan its records, so it is only for entries that are not in force.
 
+use api_types::answer::QueryAnswer;
 use importer::bulk::erased_among;
 use merging::aliases::AliasWriter;
 use merging::aliases::{NamePair, made_by_merges};
@@ -86,7 +87,8 @@ impl PastPairs {
     }
 }
 
-/// Finds the erased ones among `subjects`, by a dry run with a record about each.
+/// Finds those of `subjects` that are erased, and have had no claim since. It asks by a dry run,
+/// with a record about each.
 pub(super) fn erased_subjects<'s>(
     writer: &AliasWriter<'_>,
     subjects: impl Iterator<Item = &'s String>,
@@ -103,5 +105,16 @@ pub(super) fn erased_subjects<'s>(
     };
     let subjects = BTreeSet::from_iter(subjects.filter_map(|it| Subject::new(it).ok()));
     let trials = (subjects.into_iter()).map(|it| trial(it).map_err(|why| refused(&why)));
-    Ok(erased_among(writer.client, trials)?.subjects)
+    let mut erased = BTreeSet::new();
+    for subject in erased_among(writer.client, trials)?.subjects {
+        let terms = [
+            ("subject", subject.as_str()),
+            ("valid_at", "any"),
+            ("limit", "1"),
+        ];
+        let terms = terms.map(|(name, value)| (name, value.to_owned()));
+        let page: QueryAnswer = writer.client.get_in_turn("/v1/query", &terms)?.parsed()?;
+        erased.extend(page.result.answers.is_empty().then_some(subject));
+    }
+    Ok(erased)
 }
