@@ -148,6 +148,18 @@ fn a_value_to_which_the_source_has_returned_outlasts_the_erasure_of_its_first_cl
 }
 
 #[test]
+fn a_later_claim_of_the_same_date_is_no_copy() {
+    let node = NodeFolder::start();
+    let [first, _, last] = ["a", "b", "a"].map(|phone| {
+        import(&node, &format!("ada,{phone}"), "--date 2020-01-01");
+        id_of_value(&node, phone)
+    });
+    let done = node.json(&format!("record erase {first} --yes"));
+    assert_eq!(done["same_value"], json!([last]));
+    assert_eq!(id_of_value(&node, "a"), last);
+}
+
+#[test]
 fn an_earlier_claim_is_a_copy_only_if_its_validity_overlaps() {
     for (from, fate) in [("2011-01-01", "also_erased"), ("2020-01-01", "same_value")] {
         let node = NodeFolder::start();

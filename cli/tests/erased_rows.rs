@@ -582,7 +582,8 @@ fn an_erased_subject_takes_the_retractions_of_its_gold_standards_and_rules_along
             let rule = rule["id"].as_str().unwrap();
             node.run(&format!("retract {rule} --reason {reason}"));
         }
-        node.run(&format!("record erase {target} p://ada --yes"));
+        let done = node.json(&format!("record erase {target} p://ada --yes"));
+        assert!(target == "--prefix" || done["kinds"]["retraction"] == 1);
         let export = node.prints("record export");
         assert!(!export.contains("Quixwort") && export.contains("Keppel"));
     }
@@ -615,6 +616,20 @@ fn corrections_that_return_from_git_store_nothing_of_an_erased_subject() {
     node.run("merge --allow-erased");
     node.write("merged.corrections.toml", &committed);
     assert_eq!(node.json("merge")["signed_corrections"], 2);
+}
+
+#[test]
+fn a_row_that_is_allowed_again_gets_its_corrections_back() {
+    let files = [
+        ("a.csv", "id,home\n1,Riga\n"),
+        ("b.csv", "id,office\n1,Oslo\n"),
+    ];
+    let node = merged(&files, "--on id");
+    node.run("decide merged://1 home Graz --reason said");
+    node.run("merge");
+    node.run("record erase --subject merged://1 --yes");
+    node.run("merge --allow-erased");
+    assert_eq!(rows_with(&node, "Graz"), ["merged://1"]);
 }
 
 #[test]

@@ -55,20 +55,16 @@ impl<'a> ClaimErasure<'a> {
         NotedValue::is_repeated(&self.erased.assertion, &claim.assertion)
     }
 
-    /// Whether a claim with the same value goes too. That holds if another import of the source has
+    /// Whether a claim with the same value goes too. That holds if an earlier import of the source
     /// had the value in that row, or if the source has ended the value with it.
     pub(super) fn is_copy(&self, claim: &ClaimView) -> bool {
         self.is_imported_copy(claim) || self.is_spent_end(claim)
     }
 
-    /// A later file may have returned to the value after a change. So its claim is a copy only if
-    /// it has the same date and validity.
+    /// A later file may have returned to the value after a change, so its claim is no copy.
     fn is_imported_copy(&self, claim: &ClaimView) -> bool {
         let edition = |claim| mark(claim).map(|it| it.edition);
-        match edition(claim) > edition(self.erased) {
-            true => self.is_in(ErasedRows::OfDate, claim),
-            false => self.is_of_row(claim),
-        }
+        self.is_of_row(claim) && edition(claim) <= edition(self.erased)
     }
 
     fn is_of_source(&self, claim: &ClaimView) -> bool {
@@ -87,13 +83,9 @@ impl<'a> ClaimErasure<'a> {
 
     /// Whether an import of the source has signed `claim` for the row of the erased one.
     fn is_of_row(&self, claim: &ClaimView) -> bool {
-        self.is_in(self.rows, claim)
-    }
-
-    fn is_in(&self, rows: ErasedRows, claim: &ClaimView) -> bool {
         let has_validity = claim.assertion.validity == self.erased.assertion.validity;
         is_imported_beside(self.erased, claim)
-            && match rows {
+            && match self.rows {
                 ErasedRows::All => true,
                 ErasedRows::OfValidity => has_validity,
                 ErasedRows::OfDate => has_validity && signed_ms(claim) == signed_ms(self.erased),

@@ -219,6 +219,13 @@ impl SubjectListing {
                     *latest = record.received_at.max(*latest);
                     self.take(record);
                 }
+                // The retraction of a gold standard or an alias names no subject.
+                if let RecordBody::Retraction(retraction) = record.envelope.body()
+                    && retraction.subject().is_none()
+                    && self.seen.contains(&retraction.target)
+                {
+                    self.take(record);
+                }
             }
             self.report.note_unreadable(&page.damaged);
         }

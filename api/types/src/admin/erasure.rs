@@ -31,7 +31,7 @@ pub struct RecordErasure {
     /// The nodes that may still have the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_at: Vec<String>,
-    /// The claims that this request also erased: other imports of the same source had put the same
+    /// The claims that this request also erased: earlier imports of the source had put the same
     /// value into the cell with them, or the source had ended the value with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_erased: Vec<String>,

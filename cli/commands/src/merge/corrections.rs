@@ -181,7 +181,8 @@ impl<'a> CorrectionTarget<'a> {
     /// the kept subjects to `known`.
     ///
     /// It finds none if the file is the one that the last run wrote, whose digest is
-    /// `last_basis`: what the database lacks has then been retracted.
+    /// `last_basis`: what the database lacks has then been retracted or erased. `--allow-erased`
+    /// brings the erased ones back.
     pub(super) fn new_in(
         &self,
         file: &CorrectionFile,
@@ -189,7 +190,8 @@ impl<'a> CorrectionTarget<'a> {
         known: &mut KnownRows,
     ) -> Result<NewCorrections, CommandFailure> {
         known.kept = file.kept.clone();
-        if last_basis == Some(&file.digest()?) {
+        let is_own_file = last_basis == Some(&file.digest()?);
+        if is_own_file && !self.allows_erased() {
             return Ok(NewCorrections::default());
         }
         let lacking = |pairs: &[SubjectPair], in_force: &BTreeSet<NamePair>| {
@@ -217,7 +219,7 @@ impl<'a> CorrectionTarget<'a> {
             decisions.retain(|it| !in_force.contains(it));
         }
         let mut new = NewCorrections {
-            is_from_elsewhere: self.has_file,
+            is_from_elsewhere: self.has_file && !is_own_file,
             prefix: self.prefix.clone(),
             same: lacking(&file.same, &known.joined),
             different: lacking(&file.different, &known.refused),
