@@ -650,6 +650,43 @@ fn a_new_decision_with_the_value_and_reason_of_an_erased_one_on_another_cell_is_
 }
 
 #[test]
+fn an_earlier_export_brings_no_retraction_of_an_erased_subject_back() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let claim = || {
+        node.json("assert p://ada city Riga")["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    node.run(&format!("retract {} --reason Quixwort", claim()));
+    let before = node.prints("record export");
+    node.run("record erase --subject p://ada --yes");
+    let copy = copy_of(&node, "");
+    for database in [&node, &copy] {
+        database.write("before.ndjson", &before);
+        assert!(
+            database
+                .run("import before.ndjson")
+                .contains("left out 2 records")
+        );
+        assert!(!database.prints("record export").contains("p://ada"));
+    }
+
+    // The retraction of a claim that was stored afterwards still counts.
+    let later = claim();
+    copy.write("later.ndjson", &node.prints("record export"));
+    copy.run("import later.ndjson --allow-erased");
+    let retraction = node.json(&format!("retract {later} --reason moved"));
+    let retraction = retraction["id"].as_str().unwrap();
+    node.run(&format!("retract {retraction} --reason returned"));
+    copy.write("later.ndjson", &node.prints("record export"));
+    copy.run("import later.ndjson");
+    let export = copy.prints("record export");
+    assert!(export.contains("moved") && export.contains("returned"));
+}
+
+#[test]
 fn a_crosswalk_quotes_no_erased_value_and_names_no_erased_partner() {
     let [staff, badges] = [
         "1,Ada Okafor,Payments,Leeds\n2,Ben Larsen,Search,Oslo\n3,Chen Wei,Media,Perth\n\

@@ -3,6 +3,7 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::records::{OPERATOR_TIMEOUT, PROGRESS_EVERY};
+use crate::read::gather::lookup::{KnownRecord, look_up_target};
 use ::cluster::control::RULES_SINCE;
 use api::database::{EraseError, SubmitError};
 use api_types::ErasedMatch;
@@ -131,7 +132,7 @@ impl Erasures {
     }
 
     /// Returns a refusal for each envelope that is about an erased subject, or repeats an erased
-    /// value. Retractions pass, since they can only hide claims.
+    /// value. The retraction of a record that may be stored passes, since it can only hide that.
     pub(crate) async fn refusals_of(
         &self,
         envelopes: &[Envelope],
@@ -150,9 +151,26 @@ impl Erasures {
                 (sources.names).insert(id_of(&canonical_bytes(body)), name.to_owned());
             }
         }
-        let refusal =
-            |it: &Envelope| self.notes(|notes| refusal_of(it.body(), matching, notes, &sources));
-        envelopes.iter().map(refusal).collect()
+        let mut refusals = Vec::with_capacity(envelopes.len());
+        let mut passed = BTreeSet::new();
+        for body in envelopes.iter().map(Envelope::body) {
+            let refusal = self.notes(|notes| refusal_of(body, matching, notes, &sources));
+            let passes = refusal.is_some() && self.may_retract_stored(body, &passed).await;
+            passed.extend(passes.then(|| id_of(&canonical_bytes(body))));
+            refusals.push(refusal.filter(|_| !passes));
+        }
+        refusals
+    }
+
+    /// Whether `body` retracts a record that may be stored, or that has `passed` in its batch.
+    async fn may_retract_stored(&self, body: &RecordBody, passed: &BTreeSet<RecordId>) -> bool {
+        let RecordBody::Retraction(retraction) = body else {
+            return false;
+        };
+        let home = retraction.subject().map_or(Home::GLOBAL, Home::of);
+        let target = Box::pin(look_up_target(&self.gatherer, retraction.target, home)).await;
+        passed.contains(&retraction.target)
+            || matches!(target, KnownRecord::Record(_) | KnownRecord::Unsure(_))
     }
 
     async fn stored_sources(&self, envelopes: &[Envelope]) -> Result<ImportedSources, EraseError> {
@@ -210,9 +228,6 @@ fn refusal_of(
     notes: &ErasureNotes,
     sources: &ImportedSources,
 ) -> Option<SubmitError> {
-    if matches!(body, RecordBody::Retraction(_)) {
-        return None;
-    }
     if let Some(subject) = named_subjects(body).find(|it| notes.has_subject(it.as_str())) {
         return Some(SubmitError::ErasedSubject(subject));
     }
