@@ -36,6 +36,7 @@ mod effects;
 mod environment;
 mod erased_bytes;
 mod erased_editions;
+mod erased_judgements;
 mod erased_periods;
 mod erased_rows;
 mod erasure;

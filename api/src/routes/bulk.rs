@@ -52,8 +52,9 @@ const FREE_ROW_BYTES: usize = 2_048;
 /// **Exports and imports.** The notices of an export are skipped like blank lines. With the header
 /// `stemedb-order: lines`, records are accepted in the order of their lines, which is slower. With
 /// `stemedb-erased-subjects: refuse`, records about a subject that an operator has erased are
-/// refused, except retractions: their `code` is `erased_subject`, and their `detail` the subject.
-/// So are claims of a value that was erased in their cell, with the code `erased`.
+/// refused, except the retractions of stored records: their `code` is `erased_subject`, and their
+/// `detail` the subject. So are claims of a value that was erased in their cell, with the code
+/// `erased`.
 /// `refuse-same-type` does not take a text for the number or boolean that is printed like it.
 #[utoipa::path(
     post, path = "/v1/records", tag = "write",

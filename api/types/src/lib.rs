@@ -47,7 +47,8 @@ pub const ORDER_HEADER: &str = "stemedb-order";
 pub const ORDER_LINES: &str = "lines";
 
 /// Request header of a bulk write, whose value is an [`ErasedMatch`]. The node refuses claims of
-/// erased values, and records about subjects that an operator has erased, except retractions.
+/// erased values, and records about subjects that an operator has erased, except the retractions of
+/// stored records.
 pub const ERASED_HEADER: &str = "stemedb-erased-subjects";
 
 /// The usual value of [`ERASED_HEADER`].

@@ -14,6 +14,7 @@ use model::erasure::{
     named_subjects,
 };
 use model::identities::Identities;
+use model::record::Retraction;
 use model::{AgentId, Assertion, Envelope, Home, RecordBody, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -132,7 +133,7 @@ impl Erasures {
     }
 
     /// Returns a refusal for each envelope that is about an erased subject, or repeats an erased
-    /// value. The retraction of a record that may be stored passes, since it can only hide that.
+    /// value. The retraction of a stored record passes, since it can only hide that.
     pub(crate) async fn refusals_of(
         &self,
         envelopes: &[Envelope],
@@ -152,25 +153,42 @@ impl Erasures {
             }
         }
         let mut refusals = Vec::with_capacity(envelopes.len());
-        let mut passed = BTreeSet::new();
+        // The retraction of a retraction in the same batch shares its fate.
+        let mut retractions = BTreeMap::<RecordId, Option<SubmitError>>::new();
         for body in envelopes.iter().map(Envelope::body) {
-            let refusal = self.notes(|notes| refusal_of(body, matching, notes, &sources));
-            let passes = refusal.is_some() && self.may_retract_stored(body, &passed).await;
-            passed.extend(passes.then(|| id_of(&canonical_bytes(body))));
-            refusals.push(refusal.filter(|_| !passes));
+            let mut refusal = self.notes(|notes| refusal_of(body, matching, notes, &sources));
+            if let RecordBody::Retraction(retraction) = body
+                && let Some(erased) = refusal.take()
+            {
+                refusal = match retractions.get(&retraction.target) {
+                    Some(of_target) => of_target.clone(),
+                    None => Box::pin(self.unless_target_is_stored(retraction, erased)).await,
+                };
+                retractions.insert(id_of(&canonical_bytes(body)), refusal.clone());
+            }
+            refusals.push(refusal);
         }
         refusals
     }
 
-    /// Whether `body` retracts a record that may be stored, or that has `passed` in its batch.
-    async fn may_retract_stored(&self, body: &RecordBody, passed: &BTreeSet<RecordId>) -> bool {
-        let RecordBody::Retraction(retraction) = body else {
-            return false;
-        };
+    /// Returns `refusal` if the retraction has no target, and asks for a retry if that is unknown.
+    async fn unless_target_is_stored(
+        &self,
+        retraction: &Retraction,
+        refusal: SubmitError,
+    ) -> Option<SubmitError> {
         let home = retraction.subject().map_or(Home::GLOBAL, Home::of);
-        let target = Box::pin(look_up_target(&self.gatherer, retraction.target, home)).await;
-        passed.contains(&retraction.target)
-            || matches!(target, KnownRecord::Record(_) | KnownRecord::Unsure(_))
+        match look_up_target(&self.gatherer, retraction.target, home).await {
+            KnownRecord::Record(_) => None,
+            KnownRecord::Erased | KnownRecord::Absent => Some(refusal),
+            KnownRecord::Unsure(who) => Some(SubmitError::Unavailable {
+                durable: 0,
+                wanted: 1,
+                who: who.join(", "),
+                retry_after_s: 1,
+                is_new: false,
+            }),
+        }
     }
 
     async fn stored_sources(&self, envelopes: &[Envelope]) -> Result<ImportedSources, EraseError> {

@@ -7,7 +7,7 @@
 
 use super::decisions::{self, WrittenDecision};
 use super::output::WrittenTable;
-use super::past::{self, PastPairs};
+use super::past::{self, PastNames, PastPairs};
 use crate::rule::{self, RecordedRule, WrittenRule};
 use host::text_input;
 use importer::ErasedScope;
@@ -69,8 +69,9 @@ pub(super) struct NewCorrections {
     different: Vec<NamePair>,
     rules: Vec<WrittenRule>,
     decisions: Vec<WrittenDecision>,
-    /// The aliases that the database has ever had, if there are new decisions.
-    aliases: PastPairs,
+    /// The decisions that resemble erased ones. They are not signed, but may be new, and so they
+    /// stay in the file.
+    pub(super) unsigned: Vec<WrittenDecision>,
 }
 
 /// The part of a database that a merge's corrections concern.
@@ -119,9 +120,18 @@ impl CorrectionFile {
         }
     }
 
-    /// Writes the file unless it says the same as `before`, and returns its digest.
-    pub(super) fn save(&self, before: &Self, path: &Path) -> Result<String, CommandFailure> {
-        if self != before {
+    /// Writes the file with the `unsigned` decisions, unless it says the same as `before`.
+    ///
+    /// Returns its digest without them, so that the next run looks at them again.
+    pub(super) fn save(
+        mut self,
+        unsigned: Vec<WrittenDecision>,
+        before: &Self,
+        path: &Path,
+    ) -> Result<String, CommandFailure> {
+        let digest = self.digest()?;
+        self.decision.extend(unsigned);
+        if self != *before {
             replace_file(path, format!("{HEAD}{}", self.text()?).as_bytes())?;
         }
         if self.judged_cells < before.judged_cells {
@@ -132,7 +142,7 @@ impl CorrectionFile {
                 path.display()
             ));
         }
-        self.digest()
+        Ok(digest)
     }
 
     fn subjects(&self) -> impl Iterator<Item = &String> {
@@ -225,7 +235,7 @@ impl<'a> CorrectionTarget<'a> {
             different: lacking(&file.different, &known.refused),
             rules,
             decisions,
-            aliases: PastPairs::default(),
+            unsigned: Vec::new(),
         };
         if !self.allows_erased() {
             self.pass_over_erased(&mut new)?;
@@ -314,12 +324,7 @@ impl<'a> CorrectionTarget<'a> {
             false => PastPairs::aliases(client, &self.prefix)?,
         };
         if !new.decisions.is_empty() {
-            let had = decisions::PastDecisions::under(client, &self.prefix)?;
-            pass_over(&mut new.decisions, "decide", |it| {
-                had.has(it, &aliases)
-                    .then(|| format!("the decision on {} {}", it.subject, it.predicate))
-            });
-            new.aliases = aliases.clone();
+            self.pass_over_past_decisions(new, &aliases)?;
         }
         if new.same.iter().any(|it| aliases.has(it)) {
             aliases.forget_matches(client)?;
@@ -349,7 +354,39 @@ impl<'a> CorrectionTarget<'a> {
         Ok(())
     }
 
-    /// Signs the new corrections, except those that are erased. Returns their number.
+    /// Drops the decisions that have ended, and sets those aside that may have been erased.
+    fn pass_over_past_decisions(
+        &self,
+        new: &mut NewCorrections,
+        aliases: &PastPairs,
+    ) -> Result<(), CommandFailure> {
+        let writer = &self.database.writer;
+        let names = PastNames {
+            subjects: aliases,
+            predicates: PastPairs::predicate_aliases(writer.client)?,
+        };
+        let had = decisions::PastDecisions::under(writer.client, &self.prefix)?;
+        pass_over(&mut new.decisions, "decide", |it| {
+            had.has(it, &names)
+                .then(|| format!("the decision on {} {}", it.subject, it.predicate))
+        });
+        for decision in std::mem::take(&mut new.decisions) {
+            if self.allows_erased() || !decision.may_be_erased(&names, writer)? {
+                new.decisions.push(decision);
+                continue;
+            }
+            warn(&harmless(&format!(
+                "passed over the decision on {} {} in the corrections: an operator has erased one \
+                 with its value and reason; remove the entry, or give it another reason if it is \
+                 a new decision",
+                decision.subject, decision.predicate
+            )));
+            new.unsigned.push(decision);
+        }
+        Ok(())
+    }
+
+    /// Signs the new corrections, except those of erased subjects. Returns their number.
     pub(super) fn apply(
         &self,
         mut new: NewCorrections,
@@ -367,19 +404,9 @@ impl<'a> CorrectionTarget<'a> {
         rule::sign_written(new.rules, writer, self.database.keys)?;
         new.decisions.retain(|it| !published.is_erased(&it.subject));
         for decision in &new.decisions {
-            if !self.allows_erased() && decision.is_erased(&new.aliases, writer)? {
-                warn(&harmless(&format!(
-                    "passed over the decision on {} {} in the corrections: an operator has erased \
-                     one with its value and reason; to make it count, repeat it with `stemedb \
-                     decide`, and merge again",
-                    decision.subject, decision.predicate
-                )));
-            } else {
-                decision.sign(writer)?;
-                count += 1;
-            }
+            decision.sign(writer)?;
         }
-        Ok(count as u64)
+        Ok((count + new.decisions.len()) as u64)
     }
 
     /// The corrections that count for the merged table.

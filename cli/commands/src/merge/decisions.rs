@@ -1,6 +1,6 @@
 //! Curators' decisions in the form in which the corrections of a merge keep them.
 
-use super::past::{self, PastPairs};
+use super::past::{self, PastNames};
 use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{ClaimObject, Decimal, DecisionList, ListedDecision};
 use importer::bulk::erased_among;
@@ -8,7 +8,7 @@ use merging::aliases::AliasWriter;
 use model::Assertion;
 use model::acts::ActKind;
 use model::erasure::TRIAL_TIME;
-use model::record::Subject;
+use model::record::{Predicate, Subject};
 use serde::{Deserialize, Serialize};
 use signing::{no_curator, refused, signed_line};
 use std::collections::BTreeMap;
@@ -138,11 +138,13 @@ impl PastDecisions {
         Ok(all)
     }
 
-    /// Whether the decision was made, under any name that `aliases` have given its row.
-    pub(super) fn has(&self, entry: &WrittenDecision, aliases: &PastPairs) -> bool {
-        let names = aliases.connected(&entry.subject).into_iter();
-        let mut made = names.filter_map(|name| self.0.get(name)).flatten();
-        made.any(|(_, old)| entry.repeats(old))
+    /// Whether the decision was made, under any of the `names` of its question.
+    pub(super) fn has(&self, entry: &WrittenDecision, names: &PastNames<'_>) -> bool {
+        let mut names = names.of(&entry.subject, &entry.predicate).into_iter();
+        names.any(|[subject, predicate]| {
+            let mut made = self.0.get(subject).into_iter().flatten();
+            made.any(|(_, old)| old.predicate == predicate && entry.repeats(old))
+        })
     }
 }
 
@@ -199,24 +201,30 @@ impl WrittenDecision {
         done.map(drop).map_err(|error| not_decided(error, writer))
     }
 
-    /// Whether an operator has erased this decision, under any name that `aliases` have given its
-    /// row. The node is asked by a dry run.
-    pub(super) fn is_erased(
+    /// Whether an operator has erased a decision with this reason and one of these values, for any
+    /// period and under any of the `names` of its question. The node is asked by a dry run.
+    pub(super) fn may_be_erased(
         &self,
-        aliases: &PastPairs,
+        names: &PastNames<'_>,
         writer: &AliasWriter<'_>,
     ) -> Result<bool, CommandFailure> {
-        let draft = writer.client.draft(&self.request(writer));
+        // The node may know the name of the period only once the rows are stored.
+        let unnamed = Self {
+            period: None,
+            ..self.clone()
+        };
+        let draft = writer.client.draft(&unnamed.request(writer));
         let draft = draft.map_err(|error| not_decided(error, writer))?;
-        let trial = |name: &str, claim: &Assertion| {
+        let trial = |[subject, predicate]: [&str; 2], claim: &Assertion| {
             let trial = Assertion {
-                subject: Subject::new(name)?,
+                subject: Subject::new(subject)?,
+                predicate: Predicate::new(predicate)?,
                 timestamp: TRIAL_TIME,
                 ..claim.clone()
             };
             signed_line(trial.into(), &writer.key).map(|(_, line)| (0, line))
         };
-        let names = aliases.connected(&self.subject).into_iter();
+        let names = names.of(&self.subject, &self.predicate).into_iter();
         let trials = names.flat_map(|name| (draft.claims.iter()).map(move |it| (name, &it.claim)));
         let trials = trials.map(|(name, claim)| trial(name, claim).map_err(|why| refused(&why)));
         Ok(!erased_among(writer.client, trials)?.numbers.is_empty())
@@ -246,14 +254,13 @@ impl WrittenDecision {
         }
     }
 
-    /// Whether both say the same, apart from their subjects and the order of their values.
+    /// Whether both say the same, apart from their questions and the order of their values.
     fn repeats(&self, old: &Self) -> bool {
         let has_period = match (self.valid_from, self.valid_to) {
             (None, None) if self.period.is_some() => self.period == old.period,
             bounds => bounds == (old.valid_from, old.valid_to),
         };
         has_period
-            && self.predicate == old.predicate
             && self.unit == old.unit
             && self.reason == old.reason
             && self.values.iter().all(|it| old.values.contains(it))

@@ -120,7 +120,7 @@ impl MergeCommand {
         let mut history = MergeHistory::begin(&plan, &database, &mut consent)?;
         let mut known = history.known_rows()?;
         let correcting = CorrectionTarget::of(&plan, &database);
-        let new = correcting.new_in(&corrections, history.last_basis(), &mut known)?;
+        let mut new = correcting.new_in(&corrections, history.last_basis(), &mut known)?;
         if !has_own_folder {
             new.note_wider_rules(&mut consent);
         }
@@ -140,6 +140,7 @@ impl MergeCommand {
         let printer = &mut ImportPrinter::beside(bar, console);
         let published = history.publish(&plan, &known, &matched, !new.is_empty(), printer)?;
         let is_from_elsewhere = new.is_from_elsewhere;
+        let unsigned = std::mem::take(&mut new.unsigned);
         let applied = correcting.apply(new, &published)?;
         history.end_changes()?;
         let resolved = match before.filter(|_| published.is_unchanged) {
@@ -157,7 +158,7 @@ impl MergeCommand {
         if is_from_elsewhere {
             kept.warn_of_additions(&corrections, &plan.corrections());
         }
-        matched.outcome.basis = kept.save(&corrections, &plan.corrections())?;
+        matched.outcome.basis = kept.save(unsigned, &corrections, &plan.corrections())?;
         let refused = published.refused();
         history.finish(&plan, &matched, &published, &table_hash)?;
         MergeSummary {

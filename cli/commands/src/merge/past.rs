@@ -17,9 +17,16 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::waiting::tell_of_wait;
 
-/// Aliases or refusals. Each subject maps to its partners, with the ids of the records.
-#[derive(Clone, Debug, Default)]
+/// Aliases or refusals. Each name maps to its partners, with the ids of the records.
+#[derive(Debug, Default)]
 pub(super) struct PastPairs(BTreeMap<String, Vec<(String, String)>>);
+
+/// The aliases that a database has ever had. The corrections have a decision under the preferred
+/// names of its question, and its records have those on which it was made.
+pub(super) struct PastNames<'a> {
+    pub(super) subjects: &'a PastPairs,
+    pub(super) predicates: PastPairs,
+}
 
 #[derive(Deserialize)]
 struct PastPair {
@@ -42,6 +49,10 @@ impl PastPairs {
         records(client, &[("kind", "alias"), ("prefix", prefix)]).map(Self::of)
     }
 
+    pub(super) fn predicate_aliases(client: &NodeClient) -> Result<Self, ClientError> {
+        records(client, &[("kind", "predicate_alias")]).map(Self::of)
+    }
+
     pub(super) fn refusals(client: &NodeClient) -> Result<Self, ClientError> {
         // A feed with a prefix has no refusals.
         records(client, &[("kind", "distinct_subjects")]).map(Self::of)
@@ -62,10 +73,10 @@ impl PastPairs {
         partners.is_some_and(|all| all.iter().any(|(name, _)| *name == pair.to))
     }
 
-    /// The subject, and all that a chain of pairs connects with it.
-    pub(super) fn connected<'a>(&'a self, subject: &'a str) -> BTreeSet<&'a str> {
+    /// The name, and all that a chain of pairs connects with it.
+    fn connected<'a>(&'a self, name: &'a str) -> BTreeSet<&'a str> {
         let mut found = BTreeSet::new();
-        let mut open = vec![subject];
+        let mut open = vec![name];
         while let Some(next) = open.pop() {
             if found.insert(next) {
                 let partners = self.0.get(next).into_iter().flatten();
@@ -84,6 +95,16 @@ impl PastPairs {
             }
         }
         pairs
+    }
+}
+
+impl PastNames<'_> {
+    /// Each subject and predicate by which a question has been known.
+    pub(super) fn of<'a>(&'a self, subject: &'a str, predicate: &'a str) -> Vec<[&'a str; 2]> {
+        let predicates = self.predicates.connected(predicate);
+        let subjects = self.subjects.connected(subject).into_iter();
+        let names = subjects.flat_map(|subject| predicates.iter().map(move |it| [subject, *it]));
+        names.collect()
     }
 }
 

@@ -92,12 +92,18 @@ pub(crate) async fn look_up(
     home: Option<Home>,
 ) -> KnownRecord {
     let mut members = gatherer.node.member_ids();
-    let mut silent = members.clone();
-    silent.retain(|node| gatherer.node.reachability().is_silent(*node));
+    let silent = silent_members(gatherer);
     if gatherer.is_current() && gatherer.can_spare(silent.clone()) {
         members = &members - &silent;
     }
     look_up_among(gatherer, members, id, home).await
+}
+
+/// The members that did not respond to their last call.
+fn silent_members(gatherer: &ClaimGatherer) -> BTreeSet<NodeId> {
+    let mut members = gatherer.node.member_ids();
+    members.retain(|node| gatherer.node.reachability().is_silent(*node));
+    members
 }
 
 async fn look_up_among(
@@ -158,16 +164,24 @@ async fn ask_for(
     KnownRecord::Absent
 }
 
-/// Looks up the target of a record that is being written. The receipt waits for this, so members
-/// that did not respond to their last call are skipped.
+/// Looks up the target of a record that is being written. The receipt waits for this, so silent
+/// members are not asked. If they may have all its copies, the result is unsure.
 pub(crate) async fn look_up_target(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
     home: Home,
 ) -> KnownRecord {
-    let mut members = gatherer.node.member_ids();
-    members.retain(|node| !gatherer.node.reachability().is_silent(*node));
-    look_up_among(gatherer, members, id, Some(home)).await
+    let silent = silent_members(gatherer);
+    let members = &gatherer.node.member_ids() - &silent;
+    match look_up_among(gatherer, members, id, Some(home)).await {
+        KnownRecord::Absent if !silent.is_empty() && !gatherer.can_spare(silent.clone()) => {
+            KnownRecord::Unsure(silent.iter().map(|node| format!("node {node}")).collect())
+        }
+        known @ (KnownRecord::Record(_)
+        | KnownRecord::Erased
+        | KnownRecord::Absent
+        | KnownRecord::Unsure(_)) => known,
+    }
 }
 
 /// Looks up the target of a vote.
