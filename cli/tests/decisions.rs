@@ -222,6 +222,21 @@ fn a_table_of_gold_is_imported_once_and_replaces_what_it_corrects() {
 }
 
 #[test]
+fn a_table_of_gold_standards_that_would_repeat_a_retracted_record_changes_nothing() {
+    let node = CuratedNode::start();
+    let dated = "--timestamp 2026-01-01T00:00:00Z";
+    assert_eq!(node.teach("BO,capital,Sucre\n", dated), [1, 0, 0]);
+    assert_eq!(node.teach("BO,capital,LaPaz\n", dated), [1, 0, 1]);
+    let both = "BO,capital,LaPaz\nBO,capital,Oruro\n";
+    assert_eq!(node.teach(both, dated), [1, 1, 0]);
+    node.write("truth.csv", "subject,predicate,value\nBO,capital,Sucre\n");
+    let told = node.refuses(&format!("gold import truth.csv {dated}"));
+    assert!(told.contains("give another --timestamp"), "{told}");
+    assert_eq!(node.gold().len(), 2);
+    assert_eq!(node.teach("BO,capital,Sucre\n", ""), [1, 0, 2]);
+}
+
+#[test]
 fn gold_judges_each_claim_of_a_list_once_so_that_a_perfect_source_gains() {
     let node = CuratedNode::start();
     node.says("predicate set author --many");

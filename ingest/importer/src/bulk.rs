@@ -71,6 +71,18 @@ pub fn send_envelopes(
     Ok(deliver(client, dry_run, envelopes)?.take_refused())
 }
 
+/// Asks by a dry run how many of the numbered `envelopes` are stored already.
+///
+/// # Errors
+///
+/// Fails if [`send_envelopes`] would.
+pub fn count_stored(
+    client: &NodeClient,
+    envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
+) -> Result<u64, CommandFailure> {
+    Ok(deliver(client, true, envelopes)?.summary.existing)
+}
+
 /// The envelopes that a node would leave out as erased.
 #[derive(Debug, Default)]
 pub struct ErasedEnvelopes {

@@ -117,8 +117,7 @@ impl<'a> TableGuesses<'a> {
     ) -> Result<(), CommandFailure> {
         for named in mapping.named_units(table) {
             let stored = self.claims_on(&named.predicate, &mapping.subject)?;
-            // Cells like `600 g` have units of their own.
-            if !named.has_numbers && (named.has_digits || !stored.has_numbers) {
+            if !named.has_numbers && !stored.has_numbers {
                 continue;
             }
             let [column, unit] = [&named.column, named.unit.as_str()];
@@ -134,7 +133,11 @@ impl<'a> TableGuesses<'a> {
             ));
             let unit = Some(named.unit);
             mapping.change_rule(&named.column, &table.columns, |rule| {
-                rule.unit.clone_from(&unit)
+                // Cells like `600 g` have units of their own.
+                match named.has_digits && !named.has_numbers {
+                    true => rule.bare_unit.clone_from(&unit),
+                    false => rule.unit.clone_from(&unit),
+                }
             });
         }
         Ok(())

@@ -108,6 +108,9 @@ pub struct ColumnRule {
     /// The unit of the column's numbers after scaling. An empty text means no unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Template>,
+    /// The unit of numbers that have none, in a column whose other cells are like `600 g`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bare_unit: Option<Template>,
     /// The type as which the column's cells are parsed.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub column_type: Option<ColumnType>,
@@ -127,6 +130,7 @@ impl ColumnRule {
             separator: self.separator.clone().or(general.separator),
             scale: self.scale.clone().or(general.scale),
             unit: self.unit.clone().or(general.unit),
+            bare_unit: self.bare_unit.clone().or(general.bare_unit),
             column_type: self.column_type.or(general.column_type),
             undated: self.undated || general.undated,
             skip: self.skip || general.skip,
@@ -143,6 +147,7 @@ impl ColumnRule {
             separator: shared(self.separator, other.separator),
             scale: shared(self.scale, other.scale),
             unit: shared(self.unit, other.unit),
+            bare_unit: shared(self.bare_unit, other.bare_unit),
             column_type: shared(self.column_type, other.column_type),
             undated: self.undated && other.undated,
             skip: self.skip && other.skip,

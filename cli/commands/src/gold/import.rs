@@ -6,7 +6,7 @@ use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_pre
 use crate::import::ImportPrinter;
 use api_types::answer::Receipt;
 use importer::TableOptions;
-use importer::bulk::{ErasedEnvelopes, erased_among, read_claims, send_envelopes};
+use importer::bulk::{ErasedEnvelopes, count_stored, erased_among, read_claims, send_envelopes};
 use importer::claim::UnsignedClaim;
 use importer::report::RefusedLine;
 use importer::units::UnitConverter;
@@ -147,11 +147,14 @@ impl ImportGold {
                 reason: Brief::new("replaced by a newer table of gold standards")?,
             }))
         };
+        let created = changes.created.iter();
+        let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
+        if self.signing.timestamp.is_some() {
+            refuse_retracted(count_stored(client, created.clone())?)?;
+        }
         if let Some((_, first)) = changes.created.first().filter(|_| !self.dry_run) {
             require_curator(client, &key, first)?;
         }
-        let created = changes.created.iter();
-        let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
         let refusals = send_envelopes(client, self.dry_run, created)?;
         report_refusals(&refusals, "nothing is replaced", console)?;
         let replaced = changes.replaced.iter();
@@ -219,7 +222,9 @@ impl ImportGold {
                 }
             }
             for row in rows {
-                if anew || !is_known(&row) {
+                let is_signed = (own.iter())
+                    .any(|gold| gold.timestamp == row.1.timestamp && states(gold, &row));
+                if !is_signed && (anew || !is_known(&row)) {
                     changes.created.push(row);
                 } else {
                     changes.existing += 1;
@@ -293,6 +298,19 @@ fn erased_rows(
         signed(number, Ok(trial.into()), key)
     });
     erased_among(client, trials)
+}
+
+/// Fails if any of the new gold standards is `stored`. It is not in force, and sending the same
+/// record again would not change that.
+fn refuse_retracted(stored: u64) -> Result<(), CommandFailure> {
+    match stored {
+        0 => Ok(()),
+        count => Err(CommandFailure::Refused(format!(
+            "nothing is stored, since an earlier import signed {} of this table at this time, \
+             which no longer count: give another --timestamp, or none",
+            counted(count, "value")
+        ))),
+    }
 }
 
 /// Builds warnings for the first few questions with conflicting rows, followed by advice.

@@ -531,7 +531,7 @@ fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> 
             None => is_number.then_some(unit),
         }
     };
-    if let Some(own) = &column.rule.unit {
+    if let Some(own) = (column.rule.unit.as_ref()).or(column.rule.bare_unit.as_ref()) {
         return filled(own);
     }
     if let Some(named) = column.heading.unit.clone().and_then(of_file) {
