@@ -6,7 +6,7 @@ use crate::merge::{edit, read, row};
 use crate::merge_look_ups::{CUSTOMERS, ORDERS, merged};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const CORRECTIONS: &str = "merged.corrections.toml";
 
@@ -284,6 +284,7 @@ fn a_retraction_about_an_erased_subject_is_left_out_only_if_no_node_can_have_its
         let arguments = Vec::from_iter(line.split(' ').chain(flags));
         cluster.done(0, &arguments).parse().unwrap()
     };
+    signs("identity add");
     let claim = signs("assert p://ada city Riga");
     let claim = claim["id"].as_str().unwrap();
     signs(&format!("retract {claim} --reason Quixwort"));

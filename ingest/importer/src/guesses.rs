@@ -117,7 +117,7 @@ impl<'a> TableGuesses<'a> {
     ) -> Result<(), CommandFailure> {
         for named in mapping.named_units(table) {
             let stored = self.claims_on(&named.predicate, &mapping.subject)?;
-            if !named.has_numbers && !stored.has_numbers {
+            if !named.has_numbers && !named.has_digits && !stored.has_numbers {
                 continue;
             }
             let [column, unit] = [&named.column, named.unit.as_str()];
@@ -128,16 +128,21 @@ impl<'a> TableGuesses<'a> {
                 ));
                 continue;
             }
+            // Cells like `600 g` have units of their own.
+            let has_own_units = named.has_digits && !named.has_numbers;
+            let what = if has_own_units {
+                "a bare number of "
+            } else {
+                ""
+            };
             self.notes.push(format!(
-                "`{column}` is in {unit}, judging by its name; --unit '{column}=' removes the unit"
+                "{what}`{column}` is in {unit}, judging by its name; --unit '{column}=' removes \
+                 the unit"
             ));
             let unit = Some(named.unit);
-            mapping.change_rule(&named.column, &table.columns, |rule| {
-                // Cells like `600 g` have units of their own.
-                match named.has_digits && !named.has_numbers {
-                    true => rule.bare_unit.clone_from(&unit),
-                    false => rule.unit.clone_from(&unit),
-                }
+            mapping.change_rule(&named.column, &table.columns, |rule| match has_own_units {
+                true => rule.bare_unit.clone_from(&unit),
+                false => rule.unit.clone_from(&unit),
             });
         }
         Ok(())
