@@ -417,13 +417,24 @@ fn adding_a_stored_row_changes_no_answer() {
 }
 
 #[test]
-fn an_addition_revives_no_earlier_row_of_a_series() {
+fn an_addition_revives_no_earlier_row_of_a_series_and_warns_that_it_continues_none() {
     let node = NodeFolder::start();
-    let rows = "id,on,phone\nada,2019-01-01,old\nada,2020-01-01,new\n";
-    node.write("staff.csv", rows);
-    node.run(&format!("{IMPORT} --date {{on}}"));
+    let import_dated = |rows: &str, flags: &str| {
+        node.write("staff.csv", &format!("id,on,phone\n{rows}"));
+        let said = node.run(format!("{IMPORT} --date {{on}} {flags}").trim());
+        said.matches("To continue a series").count()
+    };
+    assert_eq!(
+        import_dated("ada,2019-01-01,old\nada,2020-01-01,new\n", ""),
+        0
+    );
     import(&node, "ada,added", "--add");
     assert!(!table(&node).contains("old") && table(&node).contains("new"));
+    let rows = "ada,2021-01-01,next\nada,2022-01-01,last\n";
+    assert_eq!(import_dated(rows, "--add"), 1);
+    node.run("import --undo staff-3");
+    import_dated(rows, "");
+    assert_eq!(table(&node), "ada,last");
 }
 
 #[test]

@@ -263,6 +263,7 @@ impl ImportCommand {
             is_merged: self.merge.is_some(),
             prune: self.prune,
             add: self.add,
+            has_date_column: (self.table.date.iter()).any(|it| it.columns().next().is_some()),
             whole: self.whole,
             dry_run: self.dry_run,
             allow_erased: self.allow_erased,

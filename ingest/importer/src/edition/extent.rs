@@ -20,7 +20,8 @@ pub(super) struct SourceExtent {
     pub is_compared: bool,
     /// The date and source record of the first claim.
     pub origin: Option<ClaimOrigin>,
-    has_other_dates: bool,
+    /// Whether any claim has another date than the first.
+    pub has_other_dates: bool,
     /// Whether any claim cites another source record than the first.
     pub has_other_sources: bool,
     /// The sum of the hashes of all claims, which does not depend on their order.

@@ -72,6 +72,8 @@ pub(super) struct EditionOptions {
     pub table: Option<String>,
     pub prune: Option<PruneScope>,
     pub add: bool,
+    /// Whether the user has named a column with the date of each row.
+    pub has_date_column: bool,
     pub whole: bool,
     pub dry_run: bool,
     /// Whether the file is part of a merge, which decides the table and its prefix.
@@ -100,6 +102,8 @@ pub(super) struct FileEdition {
     prefix: Option<String>,
     /// Number of claims to compare.
     claims: u64,
+    /// Whether the file may be a series: its rows have dates of their own.
+    has_row_dates: bool,
 }
 
 /// The sort entry for one claim of the file. The first four fields are the sort key.
@@ -182,6 +186,17 @@ impl FileEdition {
         (self.client, self.early) = (None, None);
     }
 
+    /// Warns once that `--add` does not continue a series. The user may have meant a list.
+    fn note_row_dates(&mut self) {
+        let is_known = std::mem::replace(&mut self.has_row_dates, true);
+        if let Some(progress) = (self.progress.as_ref()).filter(|_| self.options.add && !is_known) {
+            progress.warn(
+                "with --add, the values of a question become one list, whatever their dates. To \
+                 continue a series, undo this import and repeat it without --add",
+            );
+        }
+    }
+
     /// Records a line's claim. Returns whether it is buffered, which needs `is_compared`.
     pub(super) fn note(
         &mut self,
@@ -207,6 +222,9 @@ impl FileEdition {
         let extent = self.sources.entry(identity).or_default();
         extent.add(&entry, &claim.predicate);
         extent.is_compared |= is_compared;
+        if extent.has_other_dates || self.options.has_date_column {
+            self.note_row_dates();
+        }
         narrow_prefix(&mut self.prefix, cell.subject);
         if !is_compared {
             return Ok(false);
