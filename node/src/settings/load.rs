@@ -330,6 +330,7 @@ fn is_for_others(name: &str, services: &[&str]) -> bool {
             rest == "_PORT" || rest.starts_with("_PORT_") || rest.starts_with("_SERVICE_")
         })
     };
-    let may_be_ours = name.starts_with("STEMEDB_") || ALL.iter().any(|it| it.variable() == name);
+    let is_standard = || ALL.iter().any(|it| it.standard_variable() == Some(name));
+    let may_be_ours = name.starts_with("STEMEDB_") || is_standard();
     !may_be_ours || COMMAND_VARIABLES.contains(&name) || services.iter().any(is_of)
 }

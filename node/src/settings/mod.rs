@@ -428,10 +428,17 @@ impl SettingRow {
     /// Returns the setting's environment variable: `STEMEDB_` and the key, unless there is a
     /// standard name such as `RUST_LOG`.
     pub fn variable(&self) -> String {
+        match self.standard_variable() {
+            Some(name) => name.to_owned(),
+            None => format!("STEMEDB_{}", self.key.replace('.', "_").to_uppercase()),
+        }
+    }
+
+    fn standard_variable(&self) -> Option<&'static str> {
         match self.key {
-            "logging.filter" => "RUST_LOG".to_owned(),
-            "tracing.otlp_endpoint" => otel::ENDPOINT.to_owned(),
-            key => format!("STEMEDB_{}", key.replace('.', "_").to_uppercase()),
+            "logging.filter" => Some("RUST_LOG"),
+            "tracing.otlp_endpoint" => Some(otel::ENDPOINT),
+            _ => None,
         }
     }
 
