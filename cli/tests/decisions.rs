@@ -233,6 +233,8 @@ fn a_table_of_gold_standards_that_would_repeat_a_retracted_record_changes_nothin
     let told = node.refuses(&format!("gold import truth.csv {dated}"));
     assert!(told.contains("give another --timestamp"), "{told}");
     assert_eq!(node.gold().len(), 2);
+    let others = "BO,capital,Sucre\nPE,capital,Lima\n";
+    assert_eq!(node.teach(others, &format!("{dated} --add")), [1, 0, 0]);
     assert_eq!(node.teach("BO,capital,Sucre\n", ""), [1, 0, 2]);
 }
 

@@ -143,3 +143,23 @@ fn a_unit_in_a_cell_is_converted_like_that_of_a_column() {
     let winner = &answer_to(&node, "people --valid-at 2019")["winner"];
     assert_eq!(winner["object"]["value"], 5_200_000);
 }
+
+#[test]
+fn the_unit_in_a_name_is_that_of_the_bare_numbers_in_every_edition_and_in_gold_standards() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("predicate set weight_kg --unit g --key cat");
+    for first in ["unknown", "55"] {
+        node.write(
+            "a.csv",
+            &format!("id,weight_kg\na,{first}\nb,70\nc,500 g\nd,64\n"),
+        );
+        node.run("import a.csv --subject u://{id}");
+        let table = node.prints("show table");
+        let grams = |line: &str| line.rsplit(',').find_map(|it| it.parse::<u32>().ok());
+        let grams = Vec::from_iter(table.lines().skip(2).map(grams));
+        assert_eq!(grams, [70_000, 500, 64_000].map(Some), "{table}");
+    }
+    node.run("gold import a.csv --subject u://{id} --key cat");
+    assert!(node.run("gold check --key cat").contains("4 of 4 right"));
+}

@@ -140,9 +140,9 @@ impl<'a> TableGuesses<'a> {
                  the unit"
             ));
             let unit = Some(named.unit);
-            mapping.change_rule(&named.column, &table.columns, |rule| match has_own_units {
-                true => rule.bare_unit.clone_from(&unit),
-                false => rule.unit.clone_from(&unit),
+            mapping.change_rule(&named.column, &table.columns, |rule| {
+                rule.bare_unit.clone_from(&unit);
+                rule.unit = unit.clone().filter(|_| !has_own_units);
             });
         }
         Ok(())

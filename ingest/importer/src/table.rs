@@ -487,8 +487,8 @@ impl TableOptions {
             }
             mapping.guess_measure(table, name);
         }
-        let is_guessed = !self.has_saved_mapping() && !self.is_gold;
-        if is_guessed && self.subject.is_none() {
+        let is_guessed = !self.has_saved_mapping();
+        if is_guessed && !self.is_gold && self.subject.is_none() {
             guesses.subject(&mut mapping, table, name)?;
         }
         mapping.name_columns(table);

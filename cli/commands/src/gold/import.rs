@@ -63,12 +63,16 @@ type GoldRow = (u64, GoldStandard);
 #[derive(Default)]
 struct GoldChanges {
     created: Vec<GoldRow>,
+    /// How many of `created` repeat a retracted record, and so do not count.
+    retracted: u64,
     existing: u64,
     /// The number of values that are left out, since they or their subjects are erased.
     erased: u64,
     /// Earlier gold standards to retract, each with the number of a table line on the same
     /// question.
     replaced: Vec<(u64, RecordId)>,
+    /// The questions of those.
+    replacing: BTreeSet<QuestionName>,
     /// Single-valued questions to which the table gives several values, with their line numbers.
     differing: Vec<(QuestionName, BTreeSet<u64>)>,
 }
@@ -137,7 +141,10 @@ impl ImportGold {
             true => ErasedEnvelopes::default(),
             false => erased_rows(client, &key, &questions)?,
         };
-        let changes = self.changes(client, &key, questions, &erased)?;
+        let mut changes = self.changes(client, &key, questions, &erased)?;
+        if self.signing.timestamp.is_some() {
+            changes.retracted = count_retracted(client, &key, &changes)?;
+        }
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
                 authors: authors.clone(),
@@ -147,14 +154,11 @@ impl ImportGold {
                 reason: Brief::new("replaced by a newer table of gold standards")?,
             }))
         };
-        let created = changes.created.iter();
-        let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
-        if self.signing.timestamp.is_some() {
-            refuse_retracted(count_stored(client, created.clone())?)?;
-        }
         if let Some((_, first)) = changes.created.first().filter(|_| !self.dry_run) {
             require_curator(client, &key, first)?;
         }
+        let created = changes.created.iter();
+        let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
         let refusals = send_envelopes(client, self.dry_run, created)?;
         report_refusals(&refusals, "nothing is replaced", console)?;
         let replaced = changes.replaced.iter();
@@ -219,6 +223,7 @@ impl ImportGold {
                 let is_same = rows.iter().any(|(_, row)| row.timestamp == gold.timestamp);
                 if !is_stated || (anew && !is_same) {
                     changes.replaced.push((line, gold.id));
+                    changes.replacing.insert(question.clone());
                 }
             }
             for row in rows {
@@ -240,7 +245,7 @@ impl ImportGold {
         (empty, units): (u64, &UnitConverter),
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let created = changes.created.len() as u64;
+        let created = changes.created.len() as u64 - changes.retracted;
         let replaced = changes.replaced.len() as u64;
         if console.is_json {
             let differing = changes.differing.iter().map(|((subject, predicate), lines)| {
@@ -252,6 +257,7 @@ impl ImportGold {
                 "replaced": replaced,
                 "empty": empty,
                 "erased": changes.erased,
+                "retracted": changes.retracted,
                 "differing": differing.collect::<Vec<_>>(),
                 "dry_run": self.dry_run,
             })))?);
@@ -268,6 +274,12 @@ impl ImportGold {
             console.line(format_args!(
                 "left out: {} about what an operator has erased; see --allow-erased",
                 counted(changes.erased, "value")
+            ))?;
+        }
+        if changes.retracted > 0 {
+            console.line(format_args!(
+                "left out: {} with a retraction; another --timestamp stores each again",
+                counted(changes.retracted, "value")
             ))?;
         }
         for warning in differing_warnings(&changes.differing) {
@@ -300,14 +312,26 @@ fn erased_rows(
     erased_among(client, trials)
 }
 
-/// Fails if any of the new gold standards is `stored`. It is not in force, and sending the same
-/// record again would not change that.
-fn refuse_retracted(stored: u64) -> Result<(), CommandFailure> {
-    match stored {
-        0 => Ok(()),
+/// Counts the new gold standards that are stored already. They were retracted, and sending them
+/// again changes nothing. Fails if one of them is to replace another, since none would be left.
+fn count_retracted(
+    client: &NodeClient,
+    key: &NamedKey,
+    changes: &GoldChanges,
+) -> Result<u64, CommandFailure> {
+    let stored = |replaces: bool| {
+        let rows = changes.created.iter().filter(|(_, gold)| {
+            let question = (gold.subject.to_string(), gold.predicate.to_string());
+            changes.replacing.contains(&question) == replaces
+        });
+        let rows = rows.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), key));
+        count_stored(client, rows)
+    };
+    match stored(true)? {
+        0 => stored(false),
         count => Err(CommandFailure::Refused(format!(
-            "nothing is stored, since an earlier import signed {} of this table at this time, \
-             which no longer count: give another --timestamp, or none",
+            "nothing is stored: the table has {} that an import had signed with this time, and \
+             that cannot count again; give another --timestamp, or none",
             counted(count, "value")
         ))),
     }
