@@ -52,6 +52,31 @@ fn an_erased_decision_is_not_signed_again_from_the_corrections_of_a_merge() {
 }
 
 #[test]
+fn a_decision_on_an_erased_subject_is_not_signed_again_under_the_other_name_of_its_row() {
+    let files = [
+        (
+            "a.csv",
+            "id,name,city\n1,Ada Byron,Riga\n2,Alan Turing,Oslo\n",
+        ),
+        ("b.csv", "name,phone\nAda Byron,x1\nAlan Turing,x2\n"),
+    ];
+    for is_erased_first in [false, true] {
+        let node = merged(&files, "");
+        node.run("decide|merged://b/Ada Byron|city|Graz|--reason|said");
+        node.run("merge");
+        let committed = read(&node, CORRECTIONS);
+        if is_erased_first {
+            erase_winner(&node, "merged://a/1 city");
+        }
+        node.run("record|erase|--subject|merged://b/Ada Byron|--yes");
+        node.run("merge");
+        node.write(CORRECTIONS, &committed);
+        assert!(node.run("merge").contains("has erased one"));
+        assert!(!node.prints("record export").contains("Graz"));
+    }
+}
+
+#[test]
 fn an_entry_that_resembles_an_erased_decision_stays_in_the_corrections_unsigned() {
     let node = merged(&[("orders.csv", ORDERS), ("customers.csv", CUSTOMERS)], "");
     let city = "merged://customers/C1 city";
@@ -64,12 +89,14 @@ fn an_entry_that_resembles_an_erased_decision_stays_in_the_corrections_unsigned(
     let entry = "[[decision]]\nsubject = 'merged://customers/C1'\npredicate = 'city'\n\
                  period = '2022'\nvalues = ['Graz']\nreason = 'said'\n";
     node.write(CORRECTIONS, entry);
-    for _ in 0..2 {
-        assert!(node.run("merge").contains("has erased one"));
+    for warning in ["has erased one", "1 decision under [[unsigned]]"] {
+        assert!(node.run("merge").contains(warning));
         assert!(read(&node, CORRECTIONS).contains("Graz"));
         assert!(!node.prints("record export").contains("Graz"));
     }
+    assert_eq!(node.json("merge --url ./clone")["signed_corrections"], 0);
     edit(&node, CORRECTIONS, "said", "said again");
+    edit(&node, CORRECTIONS, "unsigned", "decision");
     assert_eq!(node.json("merge")["signed_corrections"], 1);
     let answer = node.prints(&format!("query {city} --valid-at 2022-06-01"));
     assert!(answer.contains("Graz"), "{answer}");
@@ -94,6 +121,7 @@ fn an_ended_decision_under_an_alias_of_its_predicate_is_not_signed_and_moves_no_
         node.write(CORRECTIONS, &committed);
         assert!(node.run("merge").contains("passed over the decision"));
         assert_eq!(row(&node, "orders/O1"), undecided, "{ending}");
+        assert!(read(&node, CORRECTIONS).contains("[[unsigned]]"));
     }
 }
 
@@ -276,21 +304,61 @@ fn an_earlier_export_brings_no_retraction_of_an_erased_subject_back() {
 }
 
 #[test]
+fn an_earlier_export_brings_no_retraction_of_an_erased_alias_into_a_copy() {
+    for target in ["--subject p://ada", "--prefix p://ada"] {
+        let node = NodeFolder::start();
+        node.add_curator();
+        for (name, reason) in [("ada", "Quixwort"), ("cy", "Keppel")] {
+            node.run(&format!("assert p://{name} city Riga"));
+            node.run(&format!("alias add p://{name} q://{name}"));
+            let feed = node.prints("show feed --kind alias --json");
+            let alias = feed.lines().find(|it| it.contains(&format!("q://{name}")));
+            let alias: Value = alias.unwrap().parse().unwrap();
+            let id = alias["id"].as_str().unwrap();
+            node.run(&format!("retract {id} --reason {reason}"));
+        }
+        let before = node.prints("record export");
+        node.run(&format!("record erase {target} --yes"));
+        let copy = copy_of(&node, "");
+        for database in [&node, &copy] {
+            database.write("before.ndjson", &before);
+            let said = database.run("import before.ndjson");
+            assert!(said.contains("p://ada, retractions"), "{said}");
+        }
+        let export = copy.prints("record export");
+        assert!(!export.contains("Quixwort"), "{target}");
+        assert!(export.contains("Keppel"));
+    }
+}
+
+#[test]
+fn the_corrections_keep_no_id_for_an_erased_subject() {
+    let staff =
+        "name,office,age\nAda Byron,London,36\nAlan Turing,Leeds,41\nGrace Hopper,York,85\n";
+    let phones = "id,name,phone\n7,Ada Byron,x4711\n8,Alan Turing,x4820\n9,Grace Hopper,x1\n";
+    let node = merged(&[("staff.csv", staff), ("phones.csv", phones)], "");
+    node.run("decide merged://phones/8 phone x2 --reason said");
+    node.run("record|erase|--subject|merged://staff/Ada Byron|--yes");
+    for _ in 0..2 {
+        node.run("merge");
+        assert!(!read(&node, CORRECTIONS).contains("Ada"));
+        assert!(row(&node, "phones/7").contains("x4711"));
+    }
+}
+
+#[test]
 fn a_retraction_about_an_erased_subject_is_left_out_only_if_no_node_can_have_its_target() {
-    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
-    let keys = cluster.folder().join("keys");
-    let signs = |line: &str| -> Value {
-        let flags = ["--key-dir", keys.to_str().unwrap(), "--json"];
-        let arguments = Vec::from_iter(line.split(' ').chain(flags));
-        cluster.done(0, &arguments).parse().unwrap()
-    };
-    signs("identity add");
-    let claim = signs("assert p://ada city Riga");
-    let claim = claim["id"].as_str().unwrap();
-    signs(&format!("retract {claim} --reason Quixwort"));
-    let export = cluster.done(0, &["record", "export"]);
+    let other = NodeFolder::start();
+    other.add_curator();
+    other.run("assert p://ada city Riga");
+    other.run(&format!(
+        "retract {} --reason Quixwort",
+        winning_id(&other, "p://ada city")
+    ));
+    let export = other.prints("record export");
     let retraction = export.lines().find(|it| it.contains("Quixwort")).unwrap();
-    signs("record erase --subject p://ada --yes");
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    cluster.done(0, &["record", "erase", "--subject", "p://ada", "--yes"]);
 
     let sent = |cluster: &ProcessCluster, wanted: &str| {
         let url = format!("{}/v1/records?ack=1", cluster.urls()[0]);

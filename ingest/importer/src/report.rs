@@ -246,7 +246,7 @@ pub struct ImportReport {
     pub(super) first_stamp: Option<Stamp>,
     /// Whether the record of a source was left out, because an operator has erased it.
     pub(super) lacks_source: bool,
-    /// The first cells whose erased values were left out.
+    /// The first cells whose erased values were left out, and a word for erased retractions.
     erased_cells: BTreeSet<String>,
     /// The keys of all those cells.
     pub(super) left_out_cells: BTreeSet<CellKey>,
@@ -273,6 +273,12 @@ impl ImportReport {
             self.erased_cells
                 .insert(format!("{} {}", cell.subject, cell.predicate));
         }
+    }
+
+    /// Counts an erased retraction. That of an alias or a gold standard names no subject.
+    pub(super) fn leave_out_retraction(&mut self) {
+        self.summary.erased += 1;
+        self.erased_cells.insert("retractions".to_owned());
     }
 
     /// Moves what `other` has left out into this report.

@@ -125,6 +125,13 @@ impl SignedLine {
         }
     }
 
+    fn is_retraction(&self) -> bool {
+        let SignedRecord::Text(line) = &self.record else {
+            return false;
+        };
+        parse_envelope(line, None).is_ok_and(|it| matches!(it.body(), RecordBody::Retraction(_)))
+    }
+
     /// Whether this is a source record that the import has made for its claims.
     fn is_source(&self) -> bool {
         let (SignedRecord::Text(line), false) = (&self.record, self.is_counted) else {
@@ -410,6 +417,14 @@ impl BatchSender<'_> {
                     if code == "erased" && signed.is_source() =>
                 {
                     report.lacks_source = true;
+                    false
+                }
+                Some(LineOutcome::Refused { code, .. })
+                    if code == "erased"
+                        && self.client.refuses_erased_subjects()
+                        && signed.is_retraction() =>
+                {
+                    report.leave_out_retraction();
                     false
                 }
                 Some(LineOutcome::Refused {

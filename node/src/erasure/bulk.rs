@@ -123,6 +123,9 @@ impl Erasures {
         for id in &learned {
             self.order(*id).await?;
         }
+        if !prefixes.is_empty() {
+            self.note_retractions(ErasedClaims::Under(prefixes)).await?;
+        }
         report.erased_on_node = Some(self.node.store.reader().counts().erased);
         self.order_rules(rules, order.backups).await?;
         let notes = rules.iter().map(|rule| ErasureNote::Rule(*rule).id());

@@ -20,11 +20,12 @@ use model::editions::{EditionId, erased_claim_note};
 use model::erasure::{ErasedRows, ErasureNote, NotedJudgement, NotedValue, claim_note, name_note};
 use model::identities::Identities;
 use model::lens::Rule;
-use model::record::{GoldStandard, Import, KeyLink, TableEdition};
+use model::record::{GoldStandard, Import, KeyLink, Subject, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::{ContextError, to_client_error};
 use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
+use std::slice::from_ref;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
 
@@ -58,6 +59,10 @@ impl Erasures {
         let body = record.envelope.body();
         if let Some(hash) = NotedJudgement::of(body).map(|it| it.note()) {
             self.note(ErasureNote::Hash(hash)).await?;
+            if let Some(decision) = body.assertion().filter(|_| self.has_rules()) {
+                let joined = self.joined_to(from_ref(&decision.subject)).await;
+                (self.note_decisions(from_ref(decision), &joined.map_err(not_read)?)).await?;
+            }
         }
         if let Some(claim) = body.assertion() {
             return Box::pin(self.erase_related_claims(id, claim)).await;
@@ -94,6 +99,26 @@ impl Erasures {
             });
         }
         Ok(RelatedClaims::default())
+    }
+
+    /// Notes `decisions` under the subjects that are `joined` to their own. The corrections of a
+    /// merge have them under one of those, and the aliases may be erased next.
+    pub(super) async fn note_decisions(
+        &self,
+        decisions: &[Assertion],
+        joined: &[String],
+    ) -> Result<(), EraseError> {
+        let mut notes = Vec::new();
+        for subject in joined.iter().filter_map(|it| Subject::new(it).ok()) {
+            for decision in decisions {
+                let renamed = RecordBody::from(Assertion {
+                    subject: subject.clone(),
+                    ..decision.clone()
+                });
+                notes.extend(NotedJudgement::of(&renamed).map(|it| ErasureNote::Hash(it.note())));
+            }
+        }
+        self.take_notes(&notes, false).await.map(drop)
     }
 
     async fn is_link_in_force(&self, id: RecordId, key: AgentId) -> Result<bool, ReadError> {

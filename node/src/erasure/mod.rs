@@ -17,6 +17,7 @@ mod notes;
 mod questions;
 pub(crate) mod records;
 mod replaced;
+mod retractions;
 mod rules;
 mod set_aside;
 mod stand_in;

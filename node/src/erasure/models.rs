@@ -92,7 +92,7 @@ impl ErasedClaims<'_> {
 
     /// Whether a subject, or a prefix that a record has, goes with the erased records. A prefix
     /// that ends in a separator names no subject by itself.
-    fn name(self, name: &Subject) -> bool {
+    pub(super) fn name(self, name: &Subject) -> bool {
         let bare = name.as_str().trim_end_matches(Edition::SEPARATORS);
         let covers = |it: &Subject| TableEdition::prefix_covers(it.as_str(), bare);
         match self {

@@ -257,6 +257,7 @@ fn refusal_of(
     let is_erased = match body.assertion() {
         Some(claim) if !is_imported(claim) && notes.has_hash(claim_note(id())) => true,
         Some(claim) => repeats_erased_value(claim, matching, notes, sources),
+        None if matches!(body, RecordBody::Retraction(_)) => notes.has_hash(claim_note(id())),
         None => name_of(body).is_some() && notes.tier_of(id()).is_some(),
     };
     is_erased.then_some(SubmitError::Erased)

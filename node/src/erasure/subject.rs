@@ -17,9 +17,9 @@ use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
 use api_types::access::SubjectScope;
 use api_types::admin::{SubjectErasure, SubjectErasureOrder};
 use futures_util::future::join_all;
-use model::erasure::{ErasureNote, ErasureRule, named_subjects};
+use model::erasure::{ErasureNote, ErasureRule, NotedJudgement, named_subjects};
 use model::record::Subject;
-use model::{Home, RecordBody, RecordId, Stamp};
+use model::{Assertion, Home, RecordBody, RecordId, Stamp};
 use resolve::curation::aliases::composed_name;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,6 +43,8 @@ struct SubjectListing {
     /// The texts from those records that learned models may hold.
     texts: BTreeSet<ModelText>,
     models: Option<StoredModels>,
+    /// The first `LISTED_MAX` decisions.
+    decisions: Vec<Assertion>,
     /// The stamp of the last record about each of the erased subjects that has any.
     latest: BTreeMap<Subject, Stamp>,
     /// The ids seen so far, since an owner of an earlier release may send a record twice.
@@ -111,6 +113,11 @@ impl Erasures {
         let ordered = match self.has_rules() {
             true => {
                 let rules = self.rules_for(&names, &listing.latest).await?;
+                if !rules.is_empty() {
+                    self.note_retractions(ErasedClaims::About(&names)).await?;
+                    self.note_decisions(&listing.decisions, &report.joined)
+                        .await?;
+                }
                 self.order_rules(&rules, order.backups).await?;
                 // After a restore to an earlier format version, nodes know only the hashes.
                 self.take_notes(&hashes_of(&names), false).await?;
@@ -157,7 +164,7 @@ impl Erasures {
 
     /// Returns the other subjects that share a row with one of `names`, which must be sorted. Only
     /// the aliases in force join rows, and only curators can state those.
-    async fn joined_to(&self, names: &[Subject]) -> Result<Vec<String>, ReadError> {
+    pub(super) async fn joined_to(&self, names: &[Subject]) -> Result<Vec<String>, ReadError> {
         let view = ReadView::as_is(&self.gatherer)?;
         let aliases = view.aliases_within(&SubjectScope::Every, Stamp::MAX);
         let aliases = aliases.await?;
@@ -251,6 +258,9 @@ impl SubjectListing {
         let body = record.envelope.body();
         count_record(&mut self.report, body);
         (self.texts).extend(self.models.iter().flat_map(|it| it.texts_of(body)));
+        if self.decisions.len() < LISTED_MAX && NotedJudgement::of(body).is_some() {
+            self.decisions.extend(body.assertion().cloned());
+        }
         let is_alias = matches!(body, RecordBody::Alias(_));
         if is_alias {
             let ends = body.subjects().into_iter().flatten();

@@ -48,6 +48,10 @@ pub(super) struct CorrectionFile {
     rule: Vec<WrittenRule>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     decision: Vec<WrittenDecision>,
+    /// The entries that may be new decisions, or may be ones that must not return. No run signs
+    /// them, and each keeps them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unsigned: Vec<WrittenDecision>,
     #[serde(default, skip_serializing_if = "is_default")]
     kept: KeptSubjects,
 }
@@ -69,8 +73,7 @@ pub(super) struct NewCorrections {
     different: Vec<NamePair>,
     rules: Vec<WrittenRule>,
     decisions: Vec<WrittenDecision>,
-    /// The decisions that resemble erased ones. They are not signed, but may be new, and so they
-    /// stay in the file.
+    /// The decisions that this run has set aside.
     pub(super) unsigned: Vec<WrittenDecision>,
 }
 
@@ -120,19 +123,27 @@ impl CorrectionFile {
         }
     }
 
-    /// Writes the file with the `unsigned` decisions, unless it says the same as `before`.
-    ///
-    /// Returns its digest without them, so that the next run looks at them again.
+    /// Writes the file unless it says the same as `before`, and returns its digest. The file gets
+    /// the `unsigned` decisions, and those of `before`.
     pub(super) fn save(
         mut self,
         unsigned: Vec<WrittenDecision>,
         before: &Self,
         path: &Path,
     ) -> Result<String, CommandFailure> {
-        let digest = self.digest()?;
-        self.decision.extend(unsigned);
+        self.unsigned.clone_from(&before.unsigned);
+        let is_new = |it: &WrittenDecision| !before.unsigned.contains(it);
+        self.unsigned.extend(unsigned.into_iter().filter(is_new));
         if self != *before {
             replace_file(path, format!("{HEAD}{}", self.text()?).as_bytes())?;
+        }
+        if !self.unsigned.is_empty() {
+            warn(&format!(
+                "{} has {} under [[unsigned]]: remove each entry, or make it a [[decision]] with \
+                 another reason",
+                path.display(),
+                counted(self.unsigned.len() as u64, "decision")
+            ));
         }
         if self.judged_cells < before.judged_cells {
             warn(&format!(
@@ -142,7 +153,7 @@ impl CorrectionFile {
                 path.display()
             ));
         }
-        Ok(digest)
+        self.digest()
     }
 
     fn subjects(&self) -> impl Iterator<Item = &String> {
@@ -354,31 +365,34 @@ impl<'a> CorrectionTarget<'a> {
         Ok(())
     }
 
-    /// Drops the decisions that have ended, and sets those aside that may have been erased.
+    /// Drops the decisions that have ended, and sets those aside of which that is not certain.
     fn pass_over_past_decisions(
         &self,
         new: &mut NewCorrections,
         aliases: &PastPairs,
     ) -> Result<(), CommandFailure> {
         let writer = &self.database.writer;
-        let names = PastNames {
+        let mut names = PastNames {
             subjects: aliases,
-            predicates: PastPairs::predicate_aliases(writer.client)?,
+            predicates: PastPairs::default(),
         };
         let had = decisions::PastDecisions::under(writer.client, &self.prefix)?;
         pass_over(&mut new.decisions, "decide", |it| {
             had.has(it, &names)
                 .then(|| format!("the decision on {} {}", it.subject, it.predicate))
         });
+        names.predicates = PastPairs::predicate_aliases(writer.client)?;
         for decision in std::mem::take(&mut new.decisions) {
-            if self.allows_erased() || !decision.may_be_erased(&names, writer)? {
+            let why = if had.has(&decision, &names) {
+                "this database has had it under an alias of its predicate"
+            } else if !self.allows_erased() && decision.may_be_erased(&names, writer)? {
+                "an operator has erased one with its value and reason"
+            } else {
                 new.decisions.push(decision);
                 continue;
-            }
+            };
             warn(&harmless(&format!(
-                "passed over the decision on {} {} in the corrections: an operator has erased one \
-                 with its value and reason; remove the entry, or give it another reason if it is \
-                 a new decision",
+                "passed over the decision on {} {} in the corrections: {why}",
                 decision.subject, decision.predicate
             )));
             new.unsigned.push(decision);
@@ -431,13 +445,16 @@ impl<'a> CorrectionTarget<'a> {
             true => decisions::under(client, &self.prefix)?,
             false => decisions::DecidedCells::default(),
         };
+        let mut kept = matched.kept.clone();
+        (kept.ids).retain(|first, id| !published.is_erased(first) && !published.is_erased(id));
         Ok(CorrectionFile {
             judged_cells: decided.others,
             same: written(&known.joined),
             different: written(&known.refused),
             rule,
             decision: decided.written,
-            kept: matched.kept.clone(),
+            unsigned: Vec::new(),
+            kept,
         })
     }
 }
