@@ -422,7 +422,7 @@ fn an_addition_revives_no_earlier_row_of_a_series_and_warns_that_it_continues_no
     let import_dated = |rows: &str, flags: &str| {
         node.write("staff.csv", &format!("id,on,phone\n{rows}"));
         let said = node.run(format!("{IMPORT} --date {{on}} {flags}").trim());
-        said.matches("To continue a series").count()
+        said.matches("a series need no --add").count()
     };
     assert_eq!(
         import_dated("ada,2019-01-01,old\nada,2020-01-01,new\n", ""),

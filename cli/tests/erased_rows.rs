@@ -468,8 +468,6 @@ fn an_erased_number_stays_out_when_its_column_begins_with_words() {
     assert_eq!(winner("cy")["meta"]["unit"], Value::Null);
     let said = import("bob,60 m\ncy,2 ft\n");
     assert!(said.contains("has numbers with units"), "{said}");
-    import("bob,60 m\ncy,2 ft\ndan,6 in\neve,50\n");
-    assert_eq!(winner("eve")["object"]["value"], 15.24);
 }
 
 #[test]

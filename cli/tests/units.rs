@@ -145,21 +145,28 @@ fn a_unit_in_a_cell_is_converted_like_that_of_a_column() {
 }
 
 #[test]
-fn the_unit_in_a_name_is_that_of_the_bare_numbers_in_every_edition_and_in_gold_standards() {
+fn the_unit_in_a_name_is_that_of_bare_numbers_beside_other_units_and_of_gold_standards() {
     let node = NodeFolder::start();
     node.add_curator();
     node.run("predicate set weight_kg --unit g --key cat");
-    for first in ["unknown", "55"] {
-        node.write(
-            "a.csv",
-            &format!("id,weight_kg\na,{first}\nb,70\nc,500 g\nd,64\n"),
-        );
-        node.run("import a.csv --subject u://{id}");
-        let table = node.prints("show table");
-        let grams = |line: &str| line.rsplit(',').find_map(|it| it.parse::<u32>().ok());
-        let grams = Vec::from_iter(table.lines().skip(2).map(grams));
-        assert_eq!(grams, [70_000, 500, 64_000].map(Some), "{table}");
-    }
+    let import = |rows: &str, flags: &str| {
+        node.write("a.csv", &format!("id,weight_kg\n{rows}"));
+        node.run(format!("import a.csv --subject u://{{id}} {flags}").trim())
+    };
+    let grams = |id: &str| {
+        let answer = node.json(&format!("query u://{id} weight_kg"));
+        answer["result"]["answers"][0]["winner"]["object"]["value"].clone()
+    };
+    let said = import("a,70\nb,500 g\nc,2 lb\n", "--dry-run");
+    assert!(
+        said.contains("the bare numbers of `weight_kg` get no unit"),
+        "{said}"
+    );
+    import("a,70\nb,64\n", "");
     node.run("gold import a.csv --subject u://{id} --key cat");
-    assert!(node.run("gold check --key cat").contains("4 of 4 right"));
+    assert!(node.run("gold check --key cat").contains("2 of 2 right"));
+    import("c,3\nd,500 g\ne,2 lb\nf,6 oz\n", "");
+    assert_eq!(grams("c"), 3_000);
+    import("c,4\nd,500 g\ne,5\nf,6\n", "--scale weight_kg=1");
+    assert_eq!([grams("c"), grams("d")], [4_000, 500]);
 }

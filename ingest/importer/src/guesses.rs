@@ -117,10 +117,19 @@ impl<'a> TableGuesses<'a> {
     ) -> Result<(), CommandFailure> {
         for named in mapping.named_units(table) {
             let stored = self.claims_on(&named.predicate, &mapping.subject)?;
-            if !named.has_numbers && !named.has_digits && !stored.has_numbers {
+            let [column, unit] = [&named.column, named.unit.as_str()];
+            // Cells like `600 g` have units of their own.
+            let has_own_units = named.has_digits && !named.has_numbers;
+            if !named.has_numbers && !stored.has_numbers {
+                self.notes
+                    .extend((has_own_units && named.has_any_number).then(|| {
+                        format!(
+                            "the bare numbers of `{column}` get no unit, since other cells have \
+                         their own; write {unit} after them if they are in {unit}"
+                        )
+                    }));
                 continue;
             }
-            let [column, unit] = [&named.column, named.unit.as_str()];
             if stored.has_bare_numbers {
                 self.notes.push(format!(
                     "`{column}` gets no unit, like the stored numbers; --unit '{column}={unit}' \
@@ -128,21 +137,13 @@ impl<'a> TableGuesses<'a> {
                 ));
                 continue;
             }
-            // Cells like `600 g` have units of their own.
-            let has_own_units = named.has_digits && !named.has_numbers;
-            let what = if has_own_units {
-                "a bare number of "
-            } else {
-                ""
-            };
             self.notes.push(format!(
-                "{what}`{column}` is in {unit}, judging by its name; --unit '{column}=' removes \
-                 the unit"
+                "`{column}` is in {unit}, judging by its name; --unit '{column}=' removes the unit"
             ));
             let unit = Some(named.unit);
-            mapping.change_rule(&named.column, &table.columns, |rule| {
-                rule.bare_unit.clone_from(&unit);
-                rule.unit = unit.clone().filter(|_| !has_own_units);
+            mapping.change_rule(&named.column, &table.columns, |rule| match has_own_units {
+                true => rule.bare_unit.clone_from(&unit),
+                false => rule.unit.clone_from(&unit),
             });
         }
         Ok(())

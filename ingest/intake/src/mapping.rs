@@ -108,7 +108,7 @@ pub struct ColumnRule {
     /// The unit of the column's numbers after scaling. An empty text means no unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Template>,
-    /// The unit of numbers that have none. With it, a cell like `600 g` can name another unit.
+    /// The unit of numbers that have none, in a column whose other cells are like `600 g`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bare_unit: Option<Template>,
     /// The type as which the column's cells are parsed.
@@ -123,6 +123,11 @@ pub struct ColumnRule {
 }
 
 impl ColumnRule {
+    /// Whether the rule changes the column's numbers.
+    pub(crate) fn has_factor(&self) -> bool {
+        self.scale.as_ref().is_some_and(|one| !one.is_one())
+    }
+
     /// Returns this rule with its unset fields taken from `general`.
     pub(crate) fn completed_by(&self, general: Self) -> Self {
         Self {

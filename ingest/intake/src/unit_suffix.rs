@@ -6,6 +6,7 @@ use crate::mapping::Mapping;
 use crate::marks::may_be_missing;
 use crate::table::Table;
 use crate::template::{Template, cell, plain};
+use crate::value::{CellStyle, any_number};
 
 /// Name suffixes that are always a unit, whichever word they follow.
 const SUFFIXES: [&str; 14] = [
@@ -63,6 +64,8 @@ pub struct NamedUnit {
     pub unit: Template,
     /// Whether most values in the column's first rows are numbers.
     pub has_numbers: bool,
+    /// Whether any of those values is a number.
+    pub has_any_number: bool,
     /// Whether most of those values have digits, as `600 g` has.
     pub has_digits: bool,
 }
@@ -79,10 +82,12 @@ impl Mapping {
             .filter_map(|(column, heading)| {
                 let unit = suffix(&heading.predicate).filter(|_| heading.unit.is_none())?;
                 let rule = self.rule(column, &table.columns);
-                let is_open = rule.unit.is_none() && rule.scale.is_none();
+                let is_open = rule.unit.is_none() && !rule.has_factor();
                 Some(NamedUnit {
                     unit: Template::parse(unit).filter(|_| is_open)?,
-                    has_numbers: has_numbers(table, column),
+                    // A scale of 1 asks for the cells' own units.
+                    has_numbers: has_numbers(table, column) && rule.scale.is_none(),
+                    has_any_number: has_any_number(table, column),
                     has_digits: has_digits(table, column),
                     column: column.to_owned(),
                     predicate: rule.predicate.unwrap_or(heading.predicate),
@@ -90,6 +95,11 @@ impl Mapping {
             });
         named.collect()
     }
+}
+
+fn has_any_number(table: &Table, column: &str) -> bool {
+    let mut cells = table.sample().filter_map(|row| cell(row, column));
+    cells.any(|it| any_number(&plain(it), CellStyle::default()).is_some())
 }
 
 fn has_digits(table: &Table, column: &str) -> bool {

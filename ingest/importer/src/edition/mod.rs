@@ -191,8 +191,8 @@ impl FileEdition {
         let is_known = std::mem::replace(&mut self.has_row_dates, true);
         if let Some(progress) = (self.progress.as_ref()).filter(|_| self.options.add && !is_known) {
             progress.warn(
-                "with --add, the values of a question become one list, whatever their dates. To \
-                 continue a series, undo this import and repeat it without --add",
+                "with --add, the values of one question become a list, whatever their dates. The \
+                 next rows of a series need no --add",
             );
         }
     }

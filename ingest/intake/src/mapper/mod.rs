@@ -486,12 +486,11 @@ fn context<'m>(
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
     let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();
-    let may_name_unit = !has_unit || column.rule.bare_unit.is_some();
-    let has_factor = column.rule.scale.as_ref().is_some_and(|one| !one.is_one());
+    let has_factor = column.rule.has_factor();
     CellContext {
         mapping,
         column_type,
-        is_unit: (may_name_unit && !has_factor && mapping.unit.is_none()).then_some(is_unit),
+        is_unit: (!has_unit && !has_factor && mapping.unit.is_none()).then_some(is_unit),
         style: CellStyle {
             is_name: is_name && !is_parsed,
             ..style(mapping)
@@ -532,7 +531,7 @@ fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> 
             None => is_number.then_some(unit),
         }
     };
-    let bare = (column.rule.bare_unit.as_ref()).filter(|_| column.rule.scale.is_none());
+    let bare = (column.rule.bare_unit.as_ref()).filter(|_| !column.rule.has_factor());
     if let Some(own) = column.rule.unit.as_ref().or(bare) {
         return filled(own);
     }
