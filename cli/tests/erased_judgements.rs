@@ -60,18 +60,21 @@ fn a_decision_on_an_erased_subject_is_not_signed_again_under_the_other_name_of_i
         ),
         ("b.csv", "name,phone\nAda Byron,x1\nAlan Turing,x2\n"),
     ];
-    for is_erased_first in [false, true] {
+    for first in ["nothing", "the decision is erased", "the row leaves"] {
         let node = merged(&files, "");
-        node.run("decide|merged://b/Ada Byron|city|Graz|--reason|said");
+        node.run("decide|merged://b/Ada Byron|city|Graz|--reason|said\ntwice");
         node.run("merge");
         let committed = read(&node, CORRECTIONS);
-        if is_erased_first {
+        if first == "the decision is erased" {
             erase_winner(&node, "merged://a/1 city");
+        } else if first == "the row leaves" {
+            edit(&node, "b.csv", "Ada Byron,x1\n", "");
+            node.run("merge");
         }
         node.run("record|erase|--subject|merged://b/Ada Byron|--yes");
         node.run("merge");
-        node.write(CORRECTIONS, &committed);
-        assert!(node.run("merge").contains("has erased one"));
+        node.write(CORRECTIONS, &committed.replace('\n', "\r\n"));
+        assert!(node.run("merge").contains("has erased one"), "{first}");
         assert!(!node.prints("record export").contains("Graz"));
     }
 }
@@ -329,6 +332,29 @@ fn an_earlier_export_brings_no_retraction_of_an_erased_alias_into_a_copy() {
         assert!(!export.contains("Quixwort"), "{target}");
         assert!(export.contains("Keppel"));
     }
+}
+
+#[test]
+fn a_copy_takes_no_gold_standard_or_alias_that_was_erased_by_its_id() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("gold add p://ada city Quixwort");
+    node.run("alias add p://ada q://Keppel");
+    let before = node.prints("record export");
+    for kind in ["gold_standard", "alias"] {
+        let feed = node.prints(&format!("show feed --kind {kind} --json"));
+        let record = feed.lines().find(|it| it.contains("p://ada"));
+        let record: Value = record.unwrap().parse().unwrap();
+        node.run(&format!(
+            "record erase {} --yes",
+            record["id"].as_str().unwrap()
+        ));
+    }
+    let copy = copy_of(&node, "");
+    copy.write("before.ndjson", &before);
+    assert_eq!(copy.output("import before.ndjson").status.code(), Some(3));
+    let export = copy.prints("record export");
+    assert!(!export.contains("Quixwort") && !export.contains("Keppel"));
 }
 
 #[test]

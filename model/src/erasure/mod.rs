@@ -16,7 +16,7 @@ mod value;
 pub use judgement::{NotedJudgement, TRIAL_TIME};
 pub use known::{ClaimGap, ErasureNotes, SourceNotes};
 pub use note::{
-    ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, claim_note, name_note, table_note,
+    ClaimPlace, ClaimShape, ErasedFile, ErasureNote, KeyStart, name_note, record_note, table_note,
 };
 pub use rule::{CoveredRecord, ErasureRule, NameDigest, named_subjects};
 pub use value::{ErasedRows, NotedValue};

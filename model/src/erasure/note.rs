@@ -204,8 +204,9 @@ pub fn name_note(name: &str) -> RecordId {
     RecordId(blake3::derive_key("stemedb erased source", name.as_bytes()))
 }
 
-/// The hash by which a copy of a cluster knows that the claim `id`, made by hand, is erased.
-pub fn claim_note(id: RecordId) -> RecordId {
+/// The hash by which a copy of a cluster knows that the record `id` is erased. An imported claim
+/// has a note of its value instead.
+pub fn record_note(id: RecordId) -> RecordId {
     RecordId(blake3::derive_key("stemedb erased record", &id.0))
 }
 

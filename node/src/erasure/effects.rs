@@ -17,7 +17,7 @@ use api::database::{
 };
 use api_types::admin::{RELATED_CLAIMS_MAX, RelatedClaims};
 use model::editions::{EditionId, erased_claim_note};
-use model::erasure::{ErasedRows, ErasureNote, NotedJudgement, NotedValue, claim_note, name_note};
+use model::erasure::{ErasedRows, ErasureNote, NotedJudgement, NotedValue, name_note, record_note};
 use model::identities::Identities;
 use model::lens::Rule;
 use model::record::{GoldStandard, Import, KeyLink, Subject, TableEdition};
@@ -59,10 +59,15 @@ impl Erasures {
         let body = record.envelope.body();
         if let Some(hash) = NotedJudgement::of(body).map(|it| it.note()) {
             self.note(ErasureNote::Hash(hash)).await?;
-            if let Some(decision) = body.assertion().filter(|_| self.has_rules()) {
+            if let Some(decision) = body.assertion() {
                 let joined = self.joined_to(from_ref(&decision.subject)).await;
                 (self.note_decisions(from_ref(decision), &joined.map_err(not_read)?)).await?;
             }
+        }
+        if self.has_rules() && !body.assertion().is_some_and(is_imported) {
+            // The cluster itself has the record's tombstone, so this takes no room for orders.
+            let note = ErasureNote::Hash(record_note(id));
+            self.spread(&BTreeSet::from([note])).await?;
         }
         if let Some(claim) = body.assertion() {
             return Box::pin(self.erase_related_claims(id, claim)).await;
@@ -101,8 +106,8 @@ impl Erasures {
         Ok(RelatedClaims::default())
     }
 
-    /// Notes `decisions` under the subjects that are `joined` to their own. The corrections of a
-    /// merge have them under one of those, and the aliases may be erased next.
+    /// Notes `decisions` under the subjects that are or were `joined` to their own. The corrections
+    /// of a merge have them under one of those, and the aliases may be erased next.
     pub(super) async fn note_decisions(
         &self,
         decisions: &[Assertion],
@@ -118,7 +123,13 @@ impl Erasures {
                 notes.extend(NotedJudgement::of(&renamed).map(|it| ErasureNote::Hash(it.note())));
             }
         }
-        self.take_notes(&notes, false).await.map(drop)
+        if self.has_rules() {
+            return self.take_notes(&notes, false).await.map(drop);
+        }
+        for note in notes {
+            self.note(note).await?;
+        }
+        Ok(())
     }
 
     async fn is_link_in_force(&self, id: RecordId, key: AgentId) -> Result<bool, ReadError> {
@@ -153,10 +164,6 @@ impl Erasures {
         Box::pin(self.note_all(examined.notes)).await?;
         if is_imported(claim) {
             Box::pin(self.note_value(claim, &examined.erased, examined.rows)).await?;
-        } else if self.has_rules() {
-            // The cluster itself has the claim's tombstone, so this takes no room for orders.
-            let note = ErasureNote::Hash(claim_note(id));
-            self.spread(&BTreeSet::from([note])).await?;
         }
         for copy in &examined.copies {
             Box::pin(self.erase_embeddings(*copy)).await?;

@@ -10,8 +10,8 @@ use api_types::ErasedMatch;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EditionMark, erased_claim_note};
 use model::erasure::{
-    ErasedRows, ErasureNote, ErasureNotes, NotedJudgement, NotedValue, claim_note, name_note,
-    named_subjects,
+    ErasedRows, ErasureNote, ErasureNotes, NotedJudgement, NotedValue, name_note, named_subjects,
+    record_note,
 };
 use model::identities::Identities;
 use model::record::Retraction;
@@ -255,10 +255,15 @@ fn refusal_of(
     // A copy of a cluster has its notes, but not the tombstones of its records.
     let id = || id_of(&canonical_bytes(body));
     let is_erased = match body.assertion() {
-        Some(claim) if !is_imported(claim) && notes.has_hash(claim_note(id())) => true,
-        Some(claim) => repeats_erased_value(claim, matching, notes, sources),
-        None if matches!(body, RecordBody::Retraction(_)) => notes.has_hash(claim_note(id())),
-        None => name_of(body).is_some() && notes.tier_of(id()).is_some(),
+        Some(claim) => {
+            (!is_imported(claim) && notes.has_hash(record_note(id())))
+                || repeats_erased_value(claim, matching, notes, sources)
+        }
+        None => {
+            let id = id();
+            notes.has_hash(record_note(id))
+                || (name_of(body).is_some() && notes.tier_of(id).is_some())
+        }
     };
     is_erased.then_some(SubmitError::Erased)
 }

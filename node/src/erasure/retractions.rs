@@ -6,10 +6,9 @@
 use crate::erasure::Erasures;
 use crate::erasure::models::ErasedClaims;
 use api::database::EraseError;
-use model::erasure::{ErasureNote, claim_note, named_subjects};
+use model::erasure::{ErasureNote, named_subjects, record_note};
 use model::record::Subject;
 use model::{Home, RecordId, Stamp};
-use std::collections::BTreeSet;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
 /// How many records of the global partition one read looks at.
@@ -21,35 +20,26 @@ impl Erasures {
         &self,
         erased: ErasedClaims<'_>,
     ) -> Result<(), EraseError> {
-        let mut notes = BTreeSet::new();
+        let mut notes = Vec::new();
         let mut after = None;
         loop {
             let page = self.read(move |reader| {
                 let page = reader.elements(Home::GLOBAL, after, Stamp::MAX, RECORDS_AT_ONCE)?;
                 let mut found = Vec::new();
                 for id in page.iter().map(|it| it.id) {
-                    found.extend(
-                        retracted_subjects(reader, id)?
-                            .into_iter()
-                            .map(|it| (id, it)),
-                    );
+                    let subjects = retracted_subjects(reader, id)?;
+                    found.extend(subjects.into_iter().map(|it| (id, it)));
                 }
                 let last = page.get(RECORDS_AT_ONCE - 1).map(|it| (it.stamp, it.id));
                 Ok((found, last))
             });
             let (mut found, last) = page.await?;
             found.retain(|(_, subject)| erased.name(subject));
-            notes.extend(
-                found
-                    .iter()
-                    .map(|(id, _)| ErasureNote::Hash(claim_note(*id))),
-            );
+            let hashes = found.iter().map(|(id, _)| record_note(*id));
+            notes.extend(hashes.map(ErasureNote::Hash));
             after = last;
             if after.is_none() {
-                return self
-                    .take_notes(&Vec::from_iter(notes), false)
-                    .await
-                    .map(drop);
+                return self.take_notes(&notes, false).await.map(drop);
             }
         }
     }
@@ -62,10 +52,8 @@ fn retracted_subjects(reader: &StoreReader, id: RecordId) -> Result<Vec<Subject>
     while let IdLookup::Found(record) = reader.get(&next)? {
         let Some(retraction) = record.retraction() else {
             let target = (next != id).then(|| record.to_envelope()).flatten();
-            return Ok(target
-                .iter()
-                .flat_map(|it| named_subjects(it.body()))
-                .collect());
+            let subjects = target.iter().flat_map(|it| named_subjects(it.body()));
+            return Ok(subjects.collect());
         };
         next = RecordId::from(&retraction.body.target);
     }

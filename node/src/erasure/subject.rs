@@ -110,13 +110,13 @@ impl Erasures {
         for id in &learned {
             self.order(*id).await?;
         }
+        let partners = [report.joined.as_slice(), &report.also_aliased].concat();
+        self.note_decisions(&listing.decisions, &partners).await?;
         let ordered = match self.has_rules() {
             true => {
                 let rules = self.rules_for(&names, &listing.latest).await?;
                 if !rules.is_empty() {
                     self.note_retractions(ErasedClaims::About(&names)).await?;
-                    self.note_decisions(&listing.decisions, &report.joined)
-                        .await?;
                 }
                 self.order_rules(&rules, order.backups).await?;
                 // After a restore to an earlier format version, nodes know only the hashes.

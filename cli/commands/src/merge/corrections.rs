@@ -95,6 +95,8 @@ impl CorrectionFile {
             read => read.map_err(|it| CommandFailure::of(format!("cannot read {name}"), &it))?,
         };
         let mistake = |why: String| CommandFailure::Usage(format!("{name}: {why}"));
+        // git may have changed the line ends, also those within a reason.
+        let text = text.replace("\r\n", "\n");
         let file: Self = toml::from_str(&text).map_err(|it| mistake(it.to_string()))?;
         let prefix = &plan.plan.settings.prefix;
         let foreign = file.subjects().find(|it| !it.starts_with(prefix));
