@@ -335,15 +335,23 @@ fn an_earlier_export_brings_no_retraction_of_an_erased_alias_into_a_copy() {
 }
 
 #[test]
-fn a_copy_takes_no_gold_standard_or_alias_that_was_erased_by_its_id() {
+fn a_copy_takes_no_record_that_was_erased_by_its_id() {
+    const ERASED_TEXTS: [(&str, &str); 3] = [
+        ("gold_standard", "Quixwort"),
+        ("alias", "Keppel"),
+        ("retraction", "Valdez"),
+    ];
     let node = NodeFolder::start();
     node.add_curator();
     node.run("gold add p://ada city Quixwort");
     node.run("alias add p://ada q://Keppel");
+    node.run("assert p://ada phone x1");
+    let claim = winning_id(&node, "p://ada phone");
+    node.run(&format!("retract {claim} --reason Valdez"));
     let before = node.prints("record export");
-    for kind in ["gold_standard", "alias"] {
+    for (kind, text) in ERASED_TEXTS {
         let feed = node.prints(&format!("show feed --kind {kind} --json"));
-        let record = feed.lines().find(|it| it.contains("p://ada"));
+        let record = feed.lines().find(|it| it.contains(text));
         let record: Value = record.unwrap().parse().unwrap();
         node.run(&format!(
             "record erase {} --yes",
@@ -354,7 +362,7 @@ fn a_copy_takes_no_gold_standard_or_alias_that_was_erased_by_its_id() {
     copy.write("before.ndjson", &before);
     assert_eq!(copy.output("import before.ndjson").status.code(), Some(3));
     let export = copy.prints("record export");
-    assert!(!export.contains("Quixwort") && !export.contains("Keppel"));
+    assert!(!ERASED_TEXTS.iter().any(|(_, text)| export.contains(text)));
 }
 
 #[test]

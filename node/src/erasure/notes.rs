@@ -133,7 +133,8 @@ impl Erasures {
     }
 
     /// Returns a refusal for each envelope that is about an erased subject, or repeats an erased
-    /// value. The retraction of a stored record passes, since it can only hide that.
+    /// value. A retraction about such a subject passes if its target is stored, since it can only
+    /// hide that.
     pub(crate) async fn refusals_of(
         &self,
         envelopes: &[Envelope],
@@ -158,7 +159,8 @@ impl Erasures {
         for body in envelopes.iter().map(Envelope::body) {
             let mut refusal = self.notes(|notes| refusal_of(body, matching, notes, &sources));
             if let RecordBody::Retraction(retraction) = body
-                && let Some(erased) = refusal.take()
+                && let Some(erased) =
+                    refusal.take_if(|it| matches!(it, SubmitError::ErasedSubject(_)))
             {
                 refusal = match retractions.get(&retraction.target) {
                     Some(of_target) => of_target.clone(),
