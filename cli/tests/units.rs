@@ -169,4 +169,6 @@ fn the_unit_in_a_name_is_that_of_bare_numbers_beside_other_units_and_of_gold_sta
     assert_eq!(grams("c"), 3_000);
     import("c,4\nd,500 g\ne,5\nf,6\n", "--scale weight_kg=1");
     assert_eq!([grams("c"), grams("d")], [4_000, 500]);
+    node.run("gold import a.csv --subject u://{id} --key cat --scale weight_kg=1");
+    assert!(node.run("gold check --key cat").contains("6 of 6 right"));
 }

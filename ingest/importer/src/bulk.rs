@@ -24,6 +24,7 @@ use stemedb_client::NodeClient;
 ///
 /// [`CommandFailure`] if a file cannot be read or is not a table, or if `take` fails.
 pub fn read_claims(
+    client: &NodeClient,
     place: &Path,
     table: &TableOptions,
     progress: &SharedProgress,
@@ -37,7 +38,7 @@ pub fn read_claims(
         let reading = TableReading {
             path: &file.name,
             has_others: false,
-            node: None,
+            node: Some(client),
             progress,
         };
         let Some(mut input) = table.open(input, reading, output)? else {

@@ -96,7 +96,8 @@ impl ImportGold {
         let mut empty = 0;
         let mut units = UnitConverter::new(client);
         let printer = &mut ImportPrinter::new(console);
-        let is_read = read_claims(&self.file, &table, &printer.progress(), printer, |row| {
+        let progress = printer.progress();
+        let is_read = read_claims(client, &self.file, &table, &progress, printer, |row| {
             values += 1;
             if values > VALUES_MAX {
                 let why = format!("more than {} values: split the table", grouped(VALUES_MAX));
