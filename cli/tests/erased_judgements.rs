@@ -17,6 +17,16 @@ fn winning_id(node: &NodeFolder, query: &str) -> String {
     id.unwrap().to_owned()
 }
 
+/// The id of the first record of a `kind` that has `text`.
+fn id_in_feed(node: &NodeFolder, kind: &str, text: &str) -> String {
+    let feed = node.prints(&format!("show feed --kind {kind} --json"));
+    let line = feed.lines().find(|it| it.contains(text)).unwrap();
+    line.parse::<Value>().unwrap()["id"]
+        .as_str()
+        .unwrap()
+        .to_owned()
+}
+
 fn erase_winner(node: &NodeFolder, query: &str) {
     node.run(&format!("record erase {} --yes", winning_id(node, query)));
 }
@@ -314,10 +324,7 @@ fn an_earlier_export_brings_no_retraction_of_an_erased_alias_into_a_copy() {
         for (name, reason) in [("ada", "Quixwort"), ("cy", "Keppel")] {
             node.run(&format!("assert p://{name} city Riga"));
             node.run(&format!("alias add p://{name} q://{name}"));
-            let feed = node.prints("show feed --kind alias --json");
-            let alias = feed.lines().find(|it| it.contains(&format!("q://{name}")));
-            let alias: Value = alias.unwrap().parse().unwrap();
-            let id = alias["id"].as_str().unwrap();
+            let id = id_in_feed(&node, "alias", &format!("q://{name}"));
             node.run(&format!("retract {id} --reason {reason}"));
         }
         let before = node.prints("record export");
@@ -350,19 +357,52 @@ fn a_copy_takes_no_record_that_was_erased_by_its_id() {
     node.run(&format!("retract {claim} --reason Valdez"));
     let before = node.prints("record export");
     for (kind, text) in ERASED_TEXTS {
-        let feed = node.prints(&format!("show feed --kind {kind} --json"));
-        let record = feed.lines().find(|it| it.contains(text));
-        let record: Value = record.unwrap().parse().unwrap();
-        node.run(&format!(
-            "record erase {} --yes",
-            record["id"].as_str().unwrap()
-        ));
+        let id = id_in_feed(&node, kind, text);
+        node.run(&format!("record erase {id} --yes"));
     }
     let copy = copy_of(&node, "");
     copy.write("before.ndjson", &before);
     assert_eq!(copy.output("import before.ndjson").status.code(), Some(3));
     let export = copy.prints("record export");
     assert!(!ERASED_TEXTS.iter().any(|(_, text)| export.contains(text)));
+}
+
+#[test]
+fn an_erased_alias_refusal_or_rule_is_not_signed_again_from_edited_corrections() {
+    let files = [
+        (
+            "a.csv",
+            "id,name,city\n1,Ada Byron,Riga\n2,Alan Turing,Oslo\n",
+        ),
+        (
+            "b.csv",
+            "name,phone\nAda Byron,x1\nAlan Turing,x2\nCountess,x3\nProf,x4\n",
+        ),
+    ];
+    let node = merged(&files, "");
+    node.run("alias add merged://b/Countess merged://a/1");
+    node.run("alias refuse merged://b/Prof merged://a/2");
+    node.run("predicate rule set city --synonyms Riga=Quixwort");
+    let ids = [
+        ("alias", "Countess"),
+        ("distinct_subjects", "Prof"),
+        ("predicate_rule", "Quixwort"),
+    ]
+    .map(|(kind, text)| id_in_feed(&node, kind, text));
+    node.run("merge");
+    let committed = read(&node, CORRECTIONS);
+    for id in ids {
+        node.run(&format!("record erase {id} --yes"));
+    }
+    node.run("merge");
+    node.write(CORRECTIONS, &committed);
+    let said = node.run("merge");
+    for kind in ["alias", "refusal", "rule"] {
+        assert!(said.contains(&format!("passed over the {kind}")), "{said}");
+    }
+    assert!(!node.prints("record export").contains("Quixwort"));
+    node.write(CORRECTIONS, &committed);
+    assert_eq!(node.json("merge --allow-erased")["signed_corrections"], 3);
 }
 
 #[test]

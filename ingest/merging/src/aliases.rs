@@ -6,9 +6,10 @@ use api_types::answer::Receipt;
 use api_types::json::envelope_json;
 use common::failure::CommandFailure;
 use common::text::harmless;
-use importer::bulk::send_all;
+use importer::bulk::{erased_among, send_all};
 use model::acceptance::sign_batch;
 use model::canonical::{canonical_bytes, id_of};
+use model::erasure::TRIAL_TIME;
 use model::record::{
     Brief, DistinctNames, OpaqueKind, Predicate, PredicateAlias, Retraction, RetractionScope,
     Subject, SubjectPair,
@@ -309,6 +310,24 @@ impl AliasWriter<'_> {
             return Err(no_curator(&what, &self.key));
         }
         Ok(signed.into_iter().map(|(id, _)| id).collect())
+    }
+
+    /// Asks by a dry run which of the pairs an operator has erased.
+    pub fn erased(
+        &self,
+        relation: NameRelation,
+        pairs: &[NamePair],
+    ) -> Result<BTreeSet<NamePair>, CommandFailure> {
+        let trial = Self {
+            client: self.client,
+            key: self.key.clone(),
+            time: TRIAL_TIME,
+        };
+        let lines = trial.signed_lines(relation, &Vec::from_iter(pairs))?;
+        let lines = (0..).zip(lines).map(|(at, (_, line))| Ok((at, line)));
+        let erased = erased_among(self.client, lines)?.numbers;
+        let pairs = (0..).zip(pairs).filter(|(at, _)| erased.contains(at));
+        Ok(pairs.map(|(_, pair)| pair.clone()).collect())
     }
 
     /// Retracts aliases or refusals by the ids of their records.

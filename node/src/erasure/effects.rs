@@ -5,7 +5,7 @@
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
 use crate::erasure::gold::same_gold;
-use crate::erasure::notes::{DatedNotes, is_imported, name_of};
+use crate::erasure::notes::{DatedNotes, ORDERED_NOTES_MAX, is_imported, name_of};
 use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
 use crate::erasure::replaced::QuestionErasure;
@@ -57,8 +57,8 @@ impl Erasures {
             return Ok(RelatedClaims::default());
         };
         let body = record.envelope.body();
-        if let Some(hash) = NotedJudgement::of(body).map(|it| it.note()) {
-            self.note(ErasureNote::Hash(hash)).await?;
+        if let Some(judgement) = NotedJudgement::of(body) {
+            self.note_judgements(&[judgement]).await?;
             if let Some(decision) = body.assertion() {
                 let joined = self.joined_to(from_ref(&decision.subject)).await;
                 (self.note_decisions(from_ref(decision), &joined.map_err(not_read)?)).await?;
@@ -113,21 +113,27 @@ impl Erasures {
         decisions: &[Assertion],
         joined: &[String],
     ) -> Result<(), EraseError> {
-        let mut notes = Vec::new();
+        let mut renamed = Vec::new();
         for subject in joined.iter().filter_map(|it| Subject::new(it).ok()) {
-            for decision in decisions {
-                let renamed = RecordBody::from(Assertion {
-                    subject: subject.clone(),
-                    ..decision.clone()
-                });
-                notes.extend(NotedJudgement::of(&renamed).map(|it| ErasureNote::Hash(it.note())));
-            }
+            let on_subject = |it| NotedJudgement::of_decision(it, &subject);
+            renamed.extend(decisions.iter().filter_map(on_subject));
         }
+        self.note_judgements(&renamed).await
+    }
+
+    async fn note_judgements(&self, judgements: &[NotedJudgement]) -> Result<(), EraseError> {
+        let notes = judgements.iter().map(|it| ErasureNote::Hash(it.note()));
         if self.has_rules() {
-            return self.take_notes(&notes, false).await.map(drop);
+            return self
+                .take_notes(&Vec::from_iter(notes), false)
+                .await
+                .map(drop);
         }
-        for note in notes {
-            self.note(note).await?;
+        // Each takes the room of an erasure in the control plane, for as long as a node is down.
+        if judgements.len() <= ORDERED_NOTES_MAX {
+            for note in notes {
+                self.note(note).await?;
+            }
         }
         Ok(())
     }

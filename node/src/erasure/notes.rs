@@ -21,7 +21,7 @@ use std::sync::Arc;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
 /// The most notes on one erased claim that go through the control plane.
-const ORDERED_NOTES_MAX: usize = 16;
+pub(super) const ORDERED_NOTES_MAX: usize = 16;
 
 /// Notes, each with the stamp of the record whose effect it keeps.
 pub(super) type DatedNotes = BTreeMap<ErasureNote, Stamp>;

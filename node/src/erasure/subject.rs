@@ -17,7 +17,8 @@ use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
 use api_types::access::SubjectScope;
 use api_types::admin::{SubjectErasure, SubjectErasureOrder};
 use futures_util::future::join_all;
-use model::erasure::{ErasureNote, ErasureRule, NotedJudgement, named_subjects};
+use model::erasure::{ErasureNote, ErasureRule, named_subjects};
+use model::lens::DECISION_META_KEY;
 use model::record::Subject;
 use model::{Assertion, Home, RecordBody, RecordId, Stamp};
 use resolve::curation::aliases::composed_name;
@@ -258,8 +259,11 @@ impl SubjectListing {
         let body = record.envelope.body();
         count_record(&mut self.report, body);
         (self.texts).extend(self.models.iter().flat_map(|it| it.texts_of(body)));
-        if self.decisions.len() < LISTED_MAX && NotedJudgement::of(body).is_some() {
-            self.decisions.extend(body.assertion().cloned());
+        if let Some(claim) = body.assertion()
+            && claim.meta.get(DECISION_META_KEY).is_some()
+            && self.decisions.len() < LISTED_MAX
+        {
+            self.decisions.push(claim.clone());
         }
         let is_alias = matches!(body, RecordBody::Alias(_));
         if is_alias {

@@ -307,7 +307,8 @@ impl<'a> CorrectionTarget<'a> {
         self.database.allow_erased == Some(ErasedScope::All)
     }
 
-    /// Drops the entries that name an erased subject, also if no file has its row any more.
+    /// Drops the entries that name an erased subject, also if no file has its row any more, and the
+    /// pairs that are erased themselves.
     fn pass_over_erased(&self, new: &mut NewCorrections) -> Result<(), CommandFailure> {
         let pairs = new.same.iter().chain(&new.different);
         let subjects = (pairs.flat_map(|it| [&it.from, &it.to]))
@@ -324,6 +325,20 @@ impl<'a> CorrectionTarget<'a> {
             warn(&format!(
                 "passed over the corrections of {subject}: an operator has erased it"
             ));
+        }
+        for (relation, pairs, kind, command) in [
+            (NameRelation::Same, &mut new.same, "alias", "alias add"),
+            (
+                NameRelation::Distinct,
+                &mut new.different,
+                "refusal",
+                "alias refuse",
+            ),
+        ] {
+            let erased = self.database.writer.erased(relation, pairs)?;
+            pass_over(pairs, command, |it| {
+                (erased.contains(it)).then(|| format!("the {kind} of {} and {}", it.from, it.to))
+            });
         }
         Ok(())
     }
@@ -409,7 +424,7 @@ impl<'a> CorrectionTarget<'a> {
         published: &PublishedRows,
     ) -> Result<u64, CommandFailure> {
         let writer = &self.database.writer;
-        let mut count = new.rules.len();
+        let mut count = 0;
         for (relation, pairs) in [
             (NameRelation::Same, &new.same),
             (NameRelation::Distinct, &new.different),
@@ -417,7 +432,7 @@ impl<'a> CorrectionTarget<'a> {
             let pairs = pairs.iter().filter(|it| !names_erased(it, published));
             count += writer.state(relation, &Vec::from_iter(pairs))?.len();
         }
-        rule::sign_written(new.rules, writer, self.database.keys)?;
+        count += rule::sign_written(new.rules, writer, self.database.keys, self.allows_erased())?;
         new.decisions.retain(|it| !published.is_erased(&it.subject));
         for decision in &new.decisions {
             decision.sign(writer)?;

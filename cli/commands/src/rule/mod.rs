@@ -9,7 +9,9 @@ use api_types::answer::{Receipt, RuleList, ShownRule};
 use file::RuleFile;
 pub(crate) use file::{RecordedRule, WrittenRule};
 use host::text_input::composed;
+use importer::bulk::erased_among;
 use merging::aliases::AliasWriter;
+use model::erasure::TRIAL_TIME;
 use model::record::{OpaqueKind as _, PredicateRule};
 use model::{AgentId, RecordBody, RecordKind, Timestamp};
 use signing::key_folder::NamedKey;
@@ -209,15 +211,20 @@ pub(crate) fn with_source_names(
     Ok(rules)
 }
 
-/// Signs rules that name their sources, and prints nothing. Fails if one does not count.
+/// Signs rules that name their sources, and returns their number. Leaves out the erased ones, with
+/// a warning, unless the caller `allows_erased`. Fails if a rule does not count.
 pub(crate) fn sign_written(
     mut rules: Vec<WrittenRule>,
     writer: &AliasWriter<'_>,
     keys: &Path,
-) -> Result<(), CommandFailure> {
+    allows_erased: bool,
+) -> Result<usize, CommandFailure> {
     let mut names = SourceNames::new(writer.client, keys);
     for source in rules.iter_mut().flat_map(|rule| &mut rule.prefer) {
         *source = names.key_of(source)?;
+    }
+    if !allows_erased {
+        pass_over_erased(&mut rules, writer)?;
     }
     for record in records(&rules, writer.key.agent_id(), writer.time)? {
         let body = RecordBody::Opaque(Box::new(record.into_opaque()));
@@ -228,6 +235,31 @@ pub(crate) fn sign_written(
             writer.retract_because(&[id], "the rule has no effect")?;
             return Err(no_curator("no rule is set", &writer.key));
         }
+    }
+    Ok(rules.len())
+}
+
+/// Drops the rules that an operator has erased. The node is asked by a dry run.
+fn pass_over_erased(
+    rules: &mut Vec<WrittenRule>,
+    writer: &AliasWriter<'_>,
+) -> Result<(), CommandFailure> {
+    let trials = records(rules, writer.key.agent_id(), TRIAL_TIME)?;
+    let trials = (0..).zip(trials).map(|(at, record)| {
+        let body = RecordBody::Opaque(Box::new(record.into_opaque()));
+        let (_, line) = signed_line(body, &writer.key).map_err(|why| refused(&why))?;
+        Ok((at, line))
+    });
+    let erased = erased_among(writer.client, trials)?.numbers;
+    let mut numbers = 0..;
+    for rule in rules.extract_if(.., |_| {
+        numbers.next().is_some_and(|it| erased.contains(&it))
+    }) {
+        warn(&harmless(&format!(
+            "passed over the rule for {} in the corrections: an operator has erased it; to make it \
+             count, repeat it with `stemedb predicate rule set`, and merge again",
+            rule.place()
+        )));
     }
     Ok(())
 }
