@@ -382,7 +382,7 @@ fn an_erased_alias_refusal_or_rule_is_not_signed_again_from_edited_corrections()
     let node = merged(&files, "");
     node.run("alias add merged://b/Countess merged://a/1");
     node.run("alias refuse merged://b/Prof merged://a/2");
-    node.run("predicate rule set city --synonyms Riga=Quixwort");
+    node.run("predicate rule set city --prefix merged:// --synonyms Riga=Quixwort");
     let ids = [
         ("alias", "Countess"),
         ("distinct_subjects", "Prof"),
@@ -403,6 +403,21 @@ fn an_erased_alias_refusal_or_rule_is_not_signed_again_from_edited_corrections()
     assert!(!node.prints("record export").contains("Quixwort"));
     node.write(CORRECTIONS, &committed);
     assert_eq!(node.json("merge --allow-erased")["signed_corrections"], 3);
+}
+
+#[test]
+fn an_entry_confirms_an_erased_alias_that_the_merge_has_made_again() {
+    let files = [
+        ("a.csv", "id,name\n1,Ada Byron\n2,Alan Turing\n"),
+        ("b.csv", "name,phone\nAda Byron,x1\nAlan Turing,x2\n"),
+    ];
+    let node = merged(&files, "");
+    let alias = id_in_feed(&node, "alias", "Ada Byron");
+    node.run(&format!("record erase {alias} --yes"));
+    node.run("merge");
+    let entry = "[[same]]\nfrom = 'merged://b/Ada Byron'\nto = 'merged://a/1'\n";
+    node.write(CORRECTIONS, entry);
+    assert_eq!(node.json("merge")["signed_corrections"], 1);
 }
 
 #[test]

@@ -121,13 +121,12 @@ impl<'a> TableGuesses<'a> {
             // Cells like `600 g` have units of their own.
             let has_own_units = named.has_digits && !named.has_numbers;
             if !named.has_numbers && !stored.has_numbers {
-                self.notes
-                    .extend((has_own_units && named.has_any_number).then(|| {
-                        format!(
-                            "the bare numbers of `{column}` get no unit, since other cells have \
-                         their own; write {unit} after them if they are in {unit}"
-                        )
-                    }));
+                if has_own_units && named.has_any_number {
+                    self.notes.push(format!(
+                        "the bare numbers of `{column}` get no unit, since other cells have their \
+                         own; write {unit} after them if they are in {unit}"
+                    ));
+                }
                 continue;
             }
             if stored.has_bare_numbers {

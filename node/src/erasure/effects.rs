@@ -5,6 +5,7 @@
 use crate::erasure::Erasures;
 use crate::erasure::claim::{ClaimErasure, signer};
 use crate::erasure::gold::same_gold;
+use crate::erasure::models::statement;
 use crate::erasure::notes::{DatedNotes, ORDERED_NOTES_MAX, is_imported, name_of};
 use crate::erasure::questions::examine_page;
 use crate::erasure::records::not_ready;
@@ -57,7 +58,9 @@ impl Erasures {
             return Ok(RelatedClaims::default());
         };
         let body = record.envelope.body();
-        if let Some(judgement) = NotedJudgement::of(body) {
+        // Without rules, a note takes the room of an erasure, and only a value is worth that.
+        let is_noted = self.has_rules() || statement(body).is_some();
+        if let Some(judgement) = NotedJudgement::of(body).filter(|_| is_noted) {
             self.note_judgements(&[judgement]).await?;
             if let Some(decision) = body.assertion() {
                 let joined = self.joined_to(from_ref(&decision.subject)).await;

@@ -307,8 +307,7 @@ impl<'a> CorrectionTarget<'a> {
         self.database.allow_erased == Some(ErasedScope::All)
     }
 
-    /// Drops the entries that name an erased subject, also if no file has its row any more, and the
-    /// pairs that are erased themselves.
+    /// Drops the entries that name an erased subject, also if no file has its row any more.
     fn pass_over_erased(&self, new: &mut NewCorrections) -> Result<(), CommandFailure> {
         let pairs = new.same.iter().chain(&new.different);
         let subjects = (pairs.flat_map(|it| [&it.from, &it.to]))
@@ -326,20 +325,25 @@ impl<'a> CorrectionTarget<'a> {
                 "passed over the corrections of {subject}: an operator has erased it"
             ));
         }
-        for (relation, pairs, kind, command) in [
-            (NameRelation::Same, &mut new.same, "alias", "alias add"),
-            (
-                NameRelation::Distinct,
-                &mut new.different,
-                "refusal",
-                "alias refuse",
-            ),
-        ] {
-            let erased = self.database.writer.erased(relation, pairs)?;
-            pass_over(pairs, command, |it| {
-                (erased.contains(it)).then(|| format!("the {kind} of {} and {}", it.from, it.to))
-            });
-        }
+        Ok(())
+    }
+
+    /// Drops the pairs that an operator has erased, except those that `aliases` join again.
+    fn pass_over_erased_pairs(
+        &self,
+        new: &mut NewCorrections,
+        aliases: &PastPairs,
+    ) -> Result<(), CommandFailure> {
+        let writer = &self.database.writer;
+        let erased = writer.erased(NameRelation::Same, &new.same)?;
+        pass_over(&mut new.same, "alias add", |it| {
+            (erased.contains(it) && !aliases.has(it))
+                .then(|| format!("the alias of {} and {}", it.from, it.to))
+        });
+        let erased = writer.erased(NameRelation::Distinct, &new.different)?;
+        pass_over(&mut new.different, "alias refuse", |it| {
+            (erased.contains(it)).then(|| format!("the refusal of {} and {}", it.from, it.to))
+        });
         Ok(())
     }
 
@@ -351,6 +355,9 @@ impl<'a> CorrectionTarget<'a> {
             true => PastPairs::default(),
             false => PastPairs::aliases(client, &self.prefix)?,
         };
+        if !self.allows_erased() {
+            self.pass_over_erased_pairs(new, &aliases)?;
+        }
         if !new.decisions.is_empty() {
             self.pass_over_past_decisions(new, &aliases)?;
         }
